@@ -77,11 +77,9 @@
 //!
 //! The runtime counts in variables of its own, of which most threads have their own, and reads gauges when a snapshot is
 //! taken. Of handlers that end at once, one after the other on one stream, one in eight is timed; the seven after it count as
-//! long as it took. [Benchmarks] has the measured cost. The common facades cost more for each value: the Prometheus exporter of
+//! long as it took. `docs/benchmarks.md` has the measured cost. The common facades cost more for each value: the Prometheus exporter of
 //! the crate `metrics` keeps each duration with its time until it is scraped, and OpenTelemetry's SDK looks up the labels each
 //! time. Interceptors would allocate for each call.
-//!
-//! [Benchmarks]: https://github.com/gorums-rs/gorums-rs/blob/main/docs/benchmarks.md#metrics
 
 // Owns what is measured, and the names. Imports `identity`. Does not know what reports to it: calls, nodes and servers hold
 // the meters. Without the crate's feature `metrics`, `off.rs` takes the place of this file.
