@@ -74,11 +74,13 @@
 mod cables;
 mod errors;
 mod levels;
+mod link;
 mod replicas;
 mod systems;
 
 pub use errors::{multicast_error, node_error, quorum_call_error, undecided_call};
 pub use levels::{Levels, correctable};
+pub use link::{Link, Socket};
 pub use replicas::{Replicas, replicas};
 pub use systems::{Systems, systems, systems_with};
 
