@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde_json::Value;
 
 /// Where items of other crates are in public, which rustdoc does not say: it has the path of their definition.
-const ELSEWHERE: [(&str, &str); 46] = [
+const ELSEWHERE: &[(&str, &str)] = &[
     (
         "alloc::collections::btree::map::BTreeMap",
         "std::collections::BTreeMap",
@@ -44,6 +44,7 @@ const ELSEWHERE: [(&str, &str); 46] = [
     ("core::iter::traits::iterator::Iterator", "Iterator"),
     ("core::net::ip_addr::IpAddr", "std::net::IpAddr"),
     ("core::net::socket_addr::SocketAddr", "std::net::SocketAddr"),
+    ("core::ops::async_function::AsyncFn", "AsyncFn"),
     ("core::ops::drop::Drop", "Drop"),
     ("core::ops::function::Fn", "Fn"),
     ("core::ops::function::FnMut", "FnMut"),
@@ -109,6 +110,24 @@ const ELSEWHERE: [(&str, &str); 46] = [
     (
         "tonic::transport::tls::Identity",
         "::gorums_runtime::tonic::transport::Identity",
+    ),
+    ("core::ops::range::Range", "std::ops::Range"),
+    ("fastrand::Rng", "::gorums_faults::Rng"),
+    (
+        "gorums_runtime::manager::error::ManagerError",
+        "::gorums_runtime::errors::ManagerError",
+    ),
+    (
+        "gorums_runtime::server::servable::Servable",
+        "::gorums_runtime::server::Servable",
+    ),
+    (
+        "gorums_runtime::system::error::SystemError",
+        "::gorums_runtime::errors::SystemError",
+    ),
+    (
+        "gorums_runtime::testing::systems::Systems",
+        "::gorums_runtime::testing::Systems",
     ),
     ("futures_core::stream::Stream", "::futures::Stream"),
     (
@@ -200,6 +219,10 @@ impl<'a> Names<'a> {
             "core" | "alloc" | "std" => Some(format!("std{}", &path[parts[0].len()..])),
             // All are at its root.
             "gorums_quorum" => Some(format!("::gorums_quorum::{}", parts.last()?)),
+            // Only from another crate: in the runtime itself, an item without a path is hidden.
+            "gorums_runtime" if self.json["paths"][id.to_string()]["crate_id"] != 0 => {
+                Some(format!("::gorums_runtime::{}", parts.last()?))
+            }
             "tonic" | "prost" => Some(format!("::gorums_runtime::{path}")),
             _ => None,
         }
