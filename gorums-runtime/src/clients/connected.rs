@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use crate::node_info::DISCONNECTED;
-use crate::wire::{CallNumber, StreamMessage};
+use crate::wire::StreamMessage;
 
 use super::Clients;
 
@@ -18,13 +18,6 @@ impl ConnectedClient {
     /// Delivers a reply of the client to its call.
     pub(crate) fn deliver(&self, reply: StreamMessage<'_>) {
         self.node.stream().deliver(reply);
-    }
-
-    /// Cancels the call with this number, because the client's reply to it was too large.
-    pub(crate) fn cancel(&self, number: u64) {
-        if let Some(number) = CallNumber::received(number) {
-            self.node.stream().cancel(number);
-        }
     }
 }
 

@@ -6,7 +6,6 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use http::HeaderMap;
 use http_body::Frame;
-use tokio::sync::oneshot;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::Status;
 use tonic::body::Body;
@@ -16,7 +15,7 @@ use super::shared_pipeline::SharedPipeline;
 use super::silence::Silence;
 use crate::node_info::DISCONNECTED;
 use crate::support::Mutex;
-use crate::wire::{Messages, QueueBody};
+use crate::wire::{AttachReverse, Messages, QueueBody};
 
 /// A stream that a client has opened, which also carries calls to that client.
 ///
@@ -25,7 +24,7 @@ use crate::wire::{Messages, QueueBody};
 #[derive(Debug)]
 pub(crate) struct Carrier {
     /// Takes the requests. `None` once it has them.
-    requests: Mutex<Option<oneshot::Sender<Body>>>,
+    requests: Mutex<Option<AttachReverse>>,
     is_extended: bool,
     /// Cancelled when the client's stream has ended.
     gone: CancellationToken,
@@ -33,11 +32,7 @@ pub(crate) struct Carrier {
 
 impl Carrier {
     /// The stream whose end cancels `gone`, and which sends the messages that it gets through `requests`.
-    pub(crate) fn new(
-        requests: oneshot::Sender<Body>,
-        is_extended: bool,
-        gone: CancellationToken,
-    ) -> Self {
+    pub(crate) fn new(requests: AttachReverse, is_extended: bool, gone: CancellationToken) -> Self {
         Self {
             requests: Mutex::new(Some(requests)),
             is_extended,
@@ -58,7 +53,7 @@ impl Carrier {
     pub(super) fn open(&self, body: QueueBody<SharedPipeline>) -> Result<OpenedStream, Status> {
         let requests = &mut *self.requests.lock();
         let sender = requests.take().ok_or_else(Self::gone)?;
-        sender.send(Body::new(body)).map_err(|_| Self::gone())?;
+        sender.send(Box::new(body)).map_err(|_| Self::gone())?;
         let until_gone = UntilGone(Box::pin(self.gone.clone().cancelled_owned()));
         Ok(OpenedStream {
             messages: Messages::new(Body::new(until_gone), 0),

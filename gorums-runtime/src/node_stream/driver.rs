@@ -21,7 +21,7 @@ use super::opener::{OpenedStream, Opener};
 use super::pipeline::{Answer, Broken, IsFirst, Pipeline, Request};
 use super::reader::Reader;
 use super::refusals::Refusals;
-use super::reverse::{ReverseCalls, ReverseRequests, ReverseService};
+use super::reverse::{ReverseCalls, ReverseService};
 use super::shared_pipeline::SharedPipeline;
 use super::stream_options::StreamOptions;
 use crate::call::Deadline;
@@ -209,8 +209,8 @@ impl Driver {
         if !is_noted {
             self.info.connection.open();
         }
-        let requests = reverse.as_ref().map(ReverseCalls::requests);
-        let _retiring = may_be_followed.then(|| self.retire_when(retired, stream, requests));
+        let reverse = reverse.map(Arc::new);
+        let _retiring = may_be_followed.then(|| self.retire_when(retired, stream, reverse.clone()));
         let reader = Reader {
             driver: self,
             stream,
@@ -239,13 +239,13 @@ impl Driver {
         }
     }
 
-    /// Opens the next stream once the connection of `stream` is `retired`. New calls go there, while the node answers the
-    /// others, and the client its `requests`.
+    /// Opens the next stream once the connection of `stream` is `retired`. New calls go there. `stream` is
+    /// half-closed when its calls have ended in both directions.
     fn retire_when(
         self: &Arc<Self>,
         retired: impl Future<Output = ()> + Send + 'static,
         stream: StreamNumber,
-        requests: Option<ReverseRequests>,
+        reverse: Option<Arc<ReverseCalls>>,
     ) -> AbortOnDrop {
         let driver = Arc::clone(self);
         AbortOnDrop(self.info.tasks.spawn(async move {
@@ -253,9 +253,17 @@ impl Driver {
             let next = driver.numbers.streams().next();
             let is_first = driver.pipeline.lock().retire(stream, next);
             driver.run_if(is_first);
-            if let Some(requests) = requests {
+            poll_fn(|cx| match driver.pipeline.lock().draining(stream) {
+                Some(draining) => draining.poll_idle(cx),
+                None => Poll::Ready(()),
+            })
+            .await;
+            if let Some(reverse) = reverse {
                 tokio::time::sleep(HANDOVER).await;
-                requests.close();
+                reverse.drain().await;
+            }
+            if let Some(draining) = driver.pipeline.lock().draining(stream) {
+                draining.queue.close();
             }
         }))
     }
@@ -286,7 +294,6 @@ impl Driver {
             }
             Answer::Delivered => {}
             Answer::Late(request) => self.observe_late(&request, message, arrival),
-            Answer::Refused(number) => _ = self.cancel(number),
             Answer::Unexpected => self.observe_unexpected(message, arrival),
         }
     }

@@ -6,6 +6,7 @@
 
 mod arrival;
 mod carrier;
+mod draining;
 mod driver;
 mod ending;
 mod failures;
@@ -28,6 +29,6 @@ pub(crate) use carrier::Carrier;
 pub(crate) use inbox::{Event, Inbox, Mail, Reply};
 pub(crate) use numbers::Numbers;
 pub(crate) use pipeline::{Request, Sender};
-pub(crate) use reverse::{ReverseServer, ReverseService};
+pub(crate) use reverse::{ReverseServer, ReverseService, ReverseSession};
 pub(crate) use stream::NodeStream;
 pub(crate) use stream_options::StreamOptions;

@@ -1,7 +1,7 @@
 //! What a client sends to one node, and what the node has yet to answer.
 
 use std::collections::hash_map::Entry;
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::arrival::Arrival;
+use super::draining::DrainingStream;
 use super::inbox::{Event, Inbox};
 use super::stragglers::{Alarm, Stragglers};
 use super::unread::{SMALL, Unread};
@@ -19,9 +20,6 @@ use crate::wire::{
     Burst, CANCEL, CallNumber, Capacity, END, Frame, HashCallNumber, Head, QueueState,
     StreamMessage, StreamNumber,
 };
-
-/// How many messages may wait for which a message of the protocol itself is added in any case.
-const NOTICES: usize = 4096;
 
 /// The most withdrawals that wait for the node's answer to the opening of a stream.
 const WITHDRAWALS: usize = 16_384;
@@ -44,9 +42,8 @@ pub(super) struct Pipeline {
     requests: HashMap<CallNumber, Request, HashCallNumber>,
     stragglers: Stragglers,
     withdrawals: Withdrawals,
-    /// The streams that have been retired and not ended, and what the node may not have read of them. Their requests are
-    /// among the others.
-    retired: Vec<(StreamNumber, Unread)>,
+    /// Earlier streams that are still open. Their requests stay in `requests`.
+    draining: Vec<DrainingStream>,
     /// How many answers came after their calls were decided.
     late: u64,
     unread: Unread,
@@ -96,8 +93,6 @@ pub(super) enum Answer {
     Delivered,
     /// Its call was decided before.
     Late(Request),
-    /// There was no room for it: the call has failed on the node, which has to be told.
-    Refused(CallNumber),
     /// The node has no such request to answer.
     Unexpected,
 }
@@ -194,7 +189,7 @@ impl Pipeline {
             requests: HashMap::default(),
             stragglers: Stragglers::new(stragglers),
             withdrawals: Withdrawals::Wait(Vec::new()),
-            retired: Vec::new(),
+            draining: Vec::new(),
             late: 0,
             unread: Unread::default(),
         }
@@ -288,6 +283,9 @@ impl Pipeline {
         burst: &mut Burst,
         cx: &mut Context<'_>,
     ) -> Poll<bool> {
+        if let Some(draining) = self.draining(stream) {
+            return draining.queue.poll_take(stream, burst, cx);
+        }
         let before = self.queue.bytes();
         let taken = self.queue.poll_take(stream, burst, cx);
         if self.unread.add_frame(before - self.queue.bytes()) {
@@ -315,7 +313,9 @@ impl Pipeline {
         if let Withdrawals::Wait(numbers) = std::mem::replace(&mut self.withdrawals, now)
             && is_extended
         {
-            numbers.into_iter().for_each(|number| self.tell(number));
+            for number in numbers {
+                self.tell(self.queue.stream(), number);
+            }
         }
     }
 
@@ -338,7 +338,7 @@ impl Pipeline {
             return self.answer_one_of_many(number, message, arrival, woken);
         }
         let request = request.remove();
-        self.note_end(number, true);
+        self.note_end(number, &request, true);
         if request.inbox.is_some() {
             return Answer::Only(request);
         }
@@ -365,14 +365,14 @@ impl Pipeline {
                 ..*request
             };
             if message.failure().is_some() || message.has(END) {
-                self.forget(number);
+                self.end_replies(number, message);
             }
             self.late += 1;
             return Answer::Late(late);
         };
-        let (event, answer) = match failure(inbox, message) {
-            Some(failure) => (Event::Failed(failure), Answer::Delivered),
-            None if message.has(END) => (Event::End, Answer::Delivered),
+        let event = match failure(inbox, message) {
+            Some(failure) => Event::Failed(failure),
+            None if message.has(END) => Event::End,
             None => {
                 let latency = arrival.measured(request.made);
                 match inbox.push_one_reply(*index, message.payload(), latency) {
@@ -380,13 +380,23 @@ impl Pipeline {
                         woken.extend(reader);
                         return Answer::Delivered;
                     }
-                    Err(status) => (Event::Failed(status), Answer::Refused(number)),
+                    Err(status) => Event::Failed(status),
                 }
             }
         };
         woken.extend(inbox.push(*index, event));
-        self.forget(number);
-        answer
+        self.end_replies(number, message);
+        Answer::Delivered
+    }
+
+    /// Ends a call with streamed replies at `message`. Unless the node marked that as its last, its handler may still be
+    /// running, and is cancelled.
+    fn end_replies(&mut self, number: CallNumber, message: &StreamMessage<'_>) {
+        if message.has(END) {
+            self.forget(number);
+        } else {
+            self.cancel(number);
+        }
     }
 
     /// Lets a decided call go on at the node until it is answered, within the limit and until `deadline`.
@@ -409,9 +419,13 @@ impl Pipeline {
             self.leave_line(number);
         }
         self.take_out(number);
+        let current = self.queue.stream();
+        let stream = request.as_ref().and_then(|it| it.stream).unwrap_or(current);
         match &mut self.withdrawals {
+            // Only servers that support cancellation have draining streams.
+            _ if stream != current => self.tell(stream, number),
             Withdrawals::Wait(numbers) if numbers.len() < WITHDRAWALS => numbers.push(number),
-            Withdrawals::Told => self.tell(number),
+            Withdrawals::Told => self.tell(stream, number),
             Withdrawals::Wait(_) | Withdrawals::Untold => {}
         }
         request
@@ -431,7 +445,7 @@ impl Pipeline {
     }
 
     /// Tells the node that a call is withdrawn.
-    fn tell(&mut self, number: CallNumber) {
+    fn tell(&mut self, stream: StreamNumber, number: CallNumber) {
         let cancel = Head {
             number: number.get(),
             entry: Some((CANCEL, "")),
@@ -439,16 +453,17 @@ impl Pipeline {
         };
         // It is never too large.
         if let Ok(frame) = cancel.alone() {
-            self.notify(&frame);
+            self.notify(stream, &frame);
         }
     }
 
-    /// Sends a small message of the protocol itself, unless far too many wait.
-    pub(super) fn notify(&mut self, frame: &Frame) {
-        let most = self.capacity.messages.saturating_mul(2).max(NOTICES);
-        if self.queue.len() < most {
-            self.queue.push(frame, None, None);
-            self.queue.wake();
+    /// Sends a control message on `stream`, unless that has ended.
+    pub(super) fn notify(&mut self, stream: StreamNumber, frame: &Frame) {
+        let capacity = self.capacity;
+        if self.queue.stream() == stream {
+            self.queue.push_control(frame, capacity);
+        } else if let Some(draining) = self.draining(stream) {
+            draining.queue.push_control(frame, capacity);
         }
     }
 
@@ -459,12 +474,15 @@ impl Pipeline {
 
     /// Whether a stream that was retired has not ended.
     pub(super) fn has_retired(&self) -> bool {
-        !self.retired.is_empty()
+        !self.draining.is_empty()
     }
 
-    /// Whether `stream` was retired and has not ended.
-    pub(super) fn is_retired(&self, stream: StreamNumber) -> bool {
-        self.retired.iter().any(|(number, _)| *number == stream)
+    /// Returns `stream` if it is draining.
+    #[inline]
+    pub(super) fn draining(&mut self, stream: StreamNumber) -> Option<&mut DrainingStream> {
+        self.draining
+            .iter_mut()
+            .find(|it| it.queue.stream() == stream)
     }
 
     /// Lets the `stream` end, because its connection retires: the node still answers what it was sent. What has not been sent
@@ -479,17 +497,23 @@ impl Pipeline {
             }
         }
         let unread = self.unread.retire(self.queue.numbers());
-        self.retired.push((stream, unread));
-        self.queue.turn_over(next);
+        let in_flight = self
+            .requests
+            .values()
+            .filter(|it| it.stream == Some(stream));
+        let queue = self.queue.hand_over(next);
+        self.draining
+            .push(DrainingStream::new(queue, unread, in_flight.count()));
         self.withdrawals = Withdrawals::Wait(Vec::new());
         IsFirst(true)
     }
 
-    /// Notes that the node has ended `stream` without an error. If it was retired, the node has read all of it.
+    /// Records that the node ended `stream` with OK. If the client had sent its last request, all of them were handled.
     pub(super) fn complete(&mut self, stream: StreamNumber) {
-        let mut retired = self.retired.iter_mut();
-        if let Some((_, unread)) = retired.find(|(number, _)| *number == stream) {
-            *unread = Unread::default();
+        if let Some(draining) = self.draining(stream) {
+            draining.unread = Unread::default();
+        } else if self.queue.is_closed() && self.queue.len() == 0 {
+            self.unread = Unread::default();
         }
     }
 
@@ -497,7 +521,8 @@ impl Pipeline {
     /// for room, and those that are sent from now on, are for the stream `next`.
     pub(super) fn break_off(&mut self, stream: StreamNumber, next: StreamNumber) -> Broken {
         let on_it = |_: &CallNumber, request: &mut Request| request.stream == Some(stream);
-        let mut broken: HashMap<_, _> = self.requests.extract_if(on_it).collect();
+        // Sorted, so that calls fail in a reproducible order.
+        let mut broken: BTreeMap<_, _> = self.requests.extract_if(on_it).collect();
         if self.queue.stream() == stream {
             for number in self.queue.numbers() {
                 if let Some(request) = broken.get_mut(&number) {
@@ -510,11 +535,13 @@ impl Pipeline {
             self.stragglers.end(&self.requests);
         }
         if self.queue.stream() != stream {
-            let retired = self.retired.extract_if(.., |(number, _)| *number == stream);
+            let ended = self
+                .draining
+                .extract_if(.., |it| it.queue.stream() == stream);
             return Broken {
                 requests,
                 receipts: Vec::new(),
-                one_way: retired.map(|(_, mut unread)| unread.end_stream()).sum(),
+                one_way: ended.map(DrainingStream::end).sum(),
                 is_first: IsFirst(false),
             };
         }
@@ -538,17 +565,20 @@ impl Pipeline {
 
     /// Notes that a request is answered, or forgotten.
     #[inline]
-    fn note_end(&mut self, number: CallNumber, is_answered: bool) {
-        self.unread.end_request(number, is_answered);
-        for (_, unread) in &mut self.retired {
-            unread.end_request(number, is_answered);
+    fn note_end(&mut self, number: CallNumber, request: &Request, is_answered: bool) {
+        match request.stream.and_then(|stream| self.draining(stream)) {
+            Some(draining) => {
+                draining.unread.end_request(number, is_answered);
+                draining.end_request();
+            }
+            None => self.unread.end_request(number, is_answered),
         }
     }
 
     /// Forgets a request, if the node has yet to answer it.
     fn forget(&mut self, number: CallNumber) -> Option<Request> {
         let request = self.requests.remove(&number)?;
-        self.note_end(number, false);
+        self.note_end(number, &request, false);
         if request.inbox.is_none() {
             self.stragglers.end(&self.requests);
         }

@@ -1,6 +1,7 @@
 //! Reads one stream.
 
 use std::future::poll_fn;
+use std::sync::Arc;
 use std::task::{Poll, Waker};
 
 use bytes::Bytes;
@@ -13,7 +14,7 @@ use super::ending::Ending;
 use super::reverse::ReverseCalls;
 use super::silence::Silence;
 use crate::wire::{
-    CallNumber, FROM_SERVER, Head, Messages, MethodName, Received, RpcStatus, StreamMessage,
+    CANCEL, FROM_SERVER, Head, Messages, MethodName, Received, RpcStatus, StreamMessage,
     StreamNumber,
 };
 
@@ -34,7 +35,7 @@ pub(super) struct Reader<'a> {
     /// When the stream began to take requests.
     pub(super) opened: Instant,
     /// The node's own calls, if it may make any.
-    pub(super) reverse: Option<ReverseCalls>,
+    pub(super) reverse: Option<Arc<ReverseCalls>>,
     /// Whether a message has arrived.
     pub(super) replied: bool,
     /// The calls to wake.
@@ -86,6 +87,7 @@ impl Reader<'_> {
     fn deliver_all(&mut self) -> Result<(), Status> {
         let Self {
             driver,
+            stream,
             messages,
             reverse,
             replied,
@@ -100,15 +102,17 @@ impl Reader<'_> {
         let measures_each = driver.info.observations.sees_each();
         while let Some(received) = messages.next()? {
             let Received::Message(message) = received else {
-                handle_rare(driver, received, reverse.is_some(), &arrival);
+                handle_rare(driver, *stream, received, reverse.is_some(), &arrival);
                 continue;
             };
             *replied = true;
             if let Some(reverse) = reverse
                 && is_call(&message)
             {
-                if let Err(status) = reverse.take(messages.last()) {
-                    refuse_last(driver, messages, &status);
+                if message.method().is_empty() && message.has(CANCEL) {
+                    reverse.cancel(messages.last());
+                } else if let Err(status) = reverse.take(messages.last()) {
+                    refuse_last(driver, *stream, messages, &status);
                 }
                 continue;
             }
@@ -125,11 +129,17 @@ impl Reader<'_> {
 
 /// Handles what is no message that decodes within the limit.
 #[cold]
-fn handle_rare(driver: &Driver, received: Received<'_>, may_call: bool, arrival: &Arrival) {
+fn handle_rare(
+    driver: &Driver,
+    stream: StreamNumber,
+    received: Received<'_>,
+    may_call: bool,
+    arrival: &Arrival,
+) {
     let limit = driver.opener.max_message_size();
     match received {
         Received::TooLarge(message, bytes) if may_call && is_call(&message) => {
-            refuse(driver, &message, &limit.exceeded("request", bytes));
+            refuse(driver, stream, &message, &limit.exceeded("request", bytes));
         }
         Received::TooLarge(message, bytes) => {
             fail(driver, message, &limit.exceeded("reply", bytes), arrival);
@@ -146,27 +156,22 @@ fn is_call(message: &StreamMessage<'_>) -> bool {
 /// Fails the call whose reply is too large.
 #[cold]
 fn fail(driver: &Driver, reply: StreamMessage<'_>, status: &Status, arrival: &Arrival) {
-    let number = CallNumber::received(reply.number());
     let mut woken = Vec::new();
     driver.deliver(&reply.failed(status), arrival, &mut woken);
     woken.into_iter().for_each(Waker::wake);
-    // A node that streams its replies would go on otherwise.
-    if let Some(number) = number {
-        driver.cancel(number);
-    }
 }
 
 /// Answers the call of the node that was received last with an error.
 #[cold]
-fn refuse_last(driver: &Driver, messages: &Messages, status: &Status) {
+fn refuse_last(driver: &Driver, stream: StreamNumber, messages: &Messages, status: &Status) {
     let call = Bytes::copy_from_slice(messages.last());
     if let Ok(call) = StreamMessage::decode(&call, &call) {
-        refuse(driver, &call, status);
+        refuse(driver, stream, &call, status);
     }
 }
 
 /// Answers a call of the node with an error, unless the node does not read.
-fn refuse(driver: &Driver, request: &StreamMessage<'_>, status: &Status) {
+fn refuse(driver: &Driver, stream: StreamNumber, request: &StreamMessage<'_>, status: &Status) {
     let status = RpcStatus::of(status);
     let head = Head {
         number: request.number(),
@@ -175,6 +180,6 @@ fn refuse(driver: &Driver, request: &StreamMessage<'_>, status: &Status) {
         ..Head::default()
     };
     if let Ok(frame) = head.alone() {
-        driver.pipeline.lock().notify(&frame);
+        driver.pipeline.lock().notify(stream, &frame);
     }
 }

@@ -1,29 +1,43 @@
 //! The calls that a node makes to this client, on the stream that the client has opened.
 
 use std::fmt;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use tokio::sync::oneshot;
+use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::body::Body;
 
 use crate::identity::NodeId;
 use crate::support::{Mutex, RwLock};
-use crate::wire::{Capacity, Frame, Queue, QueueBody};
+use crate::wire::{AttachReverse, Capacity, Frame, MessageSource, Queue, QueueBody};
 
 /// Serves the calls that nodes make to this client.
 pub(crate) trait ReverseServer: fmt::Debug + Send + Sync {
-    /// Serves the calls of `node`, whose `requests` are those of a node stream. Returns the replies. `is_extended` says
+    /// Serves the calls of `node`, whose `requests` are those of a node stream. `is_extended` says
     /// whether the node supports the extensions of the protocol.
     ///
     /// # Errors
     ///
     /// If the node has too many such streams open.
-    fn open(&self, node: NodeId, is_extended: bool, requests: Body) -> Result<Body, Status>;
+    fn open(
+        &self,
+        node: NodeId,
+        is_extended: bool,
+        requests: Body,
+    ) -> Result<ReverseSession, Status>;
 
     /// Completes when all calls have been answered, once the server has been stopped.
     fn ended(&self) -> BoxFuture<'static, ()>;
+}
+
+/// A session that serves one node's calls to this client.
+pub(crate) struct ReverseSession {
+    pub(crate) replies: Box<dyn MessageSource>,
+    /// Cancelling this makes the session reject new calls and end once it has answered the others.
+    pub(crate) drain: CancellationToken,
+    /// Cancelled when `replies` is dropped. Cancelling it aborts the session.
+    pub(crate) ended: CancellationToken,
 }
 
 /// What serves the calls of a manager's nodes, while there is something. Clones share it.
@@ -57,34 +71,19 @@ pub(super) struct ReverseCalls {
     is_extended: bool,
     /// How many requests may wait until the server reads them.
     capacity: Capacity,
-    requests: ReverseRequests,
+    state: Mutex<SessionState>,
 }
-
-/// The requests of a node for the client's server. Clones share them.
-#[derive(Clone, Debug)]
-pub(super) struct ReverseRequests(Arc<RequestsAndReplies>);
 
 #[derive(Debug)]
-struct RequestsAndReplies {
-    /// Unset before the first request.
-    requests: OnceLock<Arc<Queue>>,
-    /// Takes the replies to the stream. `None` once there was a request, or if there are to be none.
-    replies: Mutex<Option<oneshot::Sender<Body>>>,
-}
-
-impl ReverseRequests {
-    /// Lets the server answer those that have arrived. Then the replies end.
-    pub(super) fn close(&self) {
-        drop(self.replies());
-        if let Some(requests) = self.0.requests.get() {
-            requests.close();
-        }
-    }
-
-    fn replies(&self) -> Option<oneshot::Sender<Body>> {
-        let replies = &self.0.replies;
-        replies.lock().take()
-    }
+enum SessionState {
+    /// The node has made no call yet.
+    Unopened(AttachReverse),
+    Open {
+        requests: Arc<Queue>,
+        drain: CancellationToken,
+        ended: CancellationToken,
+    },
+    Closed,
 }
 
 impl ReverseCalls {
@@ -93,23 +92,30 @@ impl ReverseCalls {
         service: ReverseService,
         node: NodeId,
         capacity: Capacity,
-        replies: oneshot::Sender<Body>,
+        replies: AttachReverse,
     ) -> Self {
         Self {
             service,
             node,
             is_extended: false,
             capacity,
-            requests: ReverseRequests(Arc::new(RequestsAndReplies {
-                requests: OnceLock::new(),
-                replies: Mutex::new(Some(replies)),
-            })),
+            state: Mutex::new(SessionState::Unopened(replies)),
         }
     }
 
-    /// The requests, to be closed when there are to be no others.
-    pub(super) fn requests(&self) -> ReverseRequests {
-        self.requests.clone()
+    /// Rejects further calls, and waits until the replies to the others are sent. Cancellations still get through.
+    pub(super) async fn drain(&self) {
+        let ended = match &mut *self.state.lock() {
+            SessionState::Open { drain, ended, .. } => {
+                drain.cancel();
+                ended.clone()
+            }
+            state => {
+                *state = SessionState::Closed;
+                return;
+            }
+        };
+        ended.cancelled().await;
     }
 
     /// Notes whether the node supports the extensions of the protocol.
@@ -134,28 +140,38 @@ impl ReverseCalls {
         )))
     }
 
-    /// The queue from which the server reads.
-    fn queue(&self) -> Result<Arc<Queue>, Status> {
-        let server = self.service.get().ok_or_else(not_served)?;
-        let requests = &self.requests.0.requests;
-        match requests.get() {
-            // Only the server's end holds it, too.
-            Some(requests) if Arc::strong_count(requests) == 1 => Err(not_served()),
-            Some(requests) => Ok(Arc::clone(requests)),
-            None => {
-                let opened = self.open(&*server)?;
-                Ok(Arc::clone(requests.get_or_init(|| opened)))
-            }
+    /// Passes on an encoded cancellation. It bypasses the limit on requests, since its handler may be the one that
+    /// holds them up.
+    pub(super) fn cancel(&self, message: &[u8]) {
+        if let SessionState::Open { requests, .. } = &*self.state.lock() {
+            requests.push_control(&Frame::received(message));
         }
     }
 
-    fn open(&self, server: &dyn ReverseServer) -> Result<Arc<Queue>, Status> {
+    /// Returns the session's request queue. The first call opens the session.
+    fn queue(&self) -> Result<Arc<Queue>, Status> {
+        let mut state = self.state.lock();
+        match &*state {
+            SessionState::Unopened(_) => {}
+            // A session that has ended no longer holds the queue.
+            SessionState::Open { requests, .. } if Arc::strong_count(requests) > 1 => {
+                return Ok(Arc::clone(requests));
+            }
+            _ => return Err(not_served()),
+        }
+        let server = self.service.get().ok_or_else(not_served)?;
         let queue = Arc::new(Queue::new(self.capacity));
         let body = Body::new(QueueBody::new(Arc::clone(&queue), queue.stream()));
-        let replies = server.open(self.node, self.is_extended, body)?;
-        let sender = self.requests.replies().ok_or_else(not_served)?;
-        // The stream has just ended if it does not take them.
-        let _ = sender.send(replies);
+        let session = server.open(self.node, self.is_extended, body)?;
+        let open = SessionState::Open {
+            requests: Arc::clone(&queue),
+            drain: session.drain,
+            ended: session.ended,
+        };
+        if let SessionState::Unopened(attach) = std::mem::replace(&mut *state, open) {
+            // This fails only if the stream has just ended.
+            let _ = attach.send(session.replies);
+        }
         Ok(queue)
     }
 }
@@ -167,6 +183,9 @@ fn not_served() -> Status {
 
 impl Drop for ReverseCalls {
     fn drop(&mut self) {
-        self.requests.close();
+        // The replies can no longer be delivered, so the handlers are cancelled.
+        if let SessionState::Open { ended, .. } = self.state.get_mut() {
+            ended.cancel();
+        }
     }
 }

@@ -46,10 +46,6 @@ impl SharedPipeline {
 }
 
 impl Bursts for SharedPipeline {
-    fn is_followed(&self, stream: StreamNumber) -> bool {
-        self.lock().is_retired(stream)
-    }
-
     fn poll_take(
         &self,
         stream: StreamNumber,

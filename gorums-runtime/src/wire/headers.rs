@@ -33,7 +33,7 @@ pub(crate) const STREAM: &str = "gorums-stream";
 
 /// The header by which a client says that its older stream ends by itself, so that this one follows it in place of ending
 /// it. Servers that support that have the header in their responses. Also the entry of the message after the last request on
-/// the older stream, if that stays open for the replies to calls of the server.
+/// the older stream, which stays open for cancellations and reverse calls.
 pub(crate) const FOLLOWS: &str = "gorums-follows";
 
 /// The header by which a client asks the server to send something at an interval, and the server agrees. Also the entry

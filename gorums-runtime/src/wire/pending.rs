@@ -214,6 +214,21 @@ impl Pending {
         }
     }
 
+    /// Removes and returns the control messages, which are those without a number.
+    pub(super) fn split_off_control(&mut self) -> Self {
+        let (mut before, mut control) = (std::mem::replace(self, Self::new()), Self::new());
+        while let Some((message, number, receipt)) = before.pop() {
+            let target = if number.is_some() {
+                &mut *self
+            } else {
+                &mut control
+            };
+            target.add(&message, || message.clone(), number, receipt);
+        }
+        self.withdrawn = before.withdrawn;
+        control
+    }
+
     /// The numbers of the messages that can be withdrawn.
     pub(super) fn numbers(&self) -> impl Iterator<Item = CallNumber> {
         self.numbers.iter().copied().flatten()

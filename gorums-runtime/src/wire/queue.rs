@@ -1,5 +1,6 @@
 //! The queue of the messages that one end of a stream sends.
 
+use std::fmt::Debug;
 use std::sync::{Arc, MutexGuard};
 use std::task::{Context, Poll, ready};
 
@@ -18,7 +19,7 @@ use crate::call::Receipt;
 use crate::support::Mutex;
 
 /// What a body takes its bytes from.
-pub(crate) trait Bursts {
+pub(crate) trait Bursts: Debug + Send + Sync {
     /// Takes the next burst of messages for `stream`. Ready with false when it has ended.
     fn poll_take(
         &self,
@@ -26,11 +27,6 @@ pub(crate) trait Bursts {
         burst: &mut Burst,
         cx: &mut Context<'_>,
     ) -> Poll<bool>;
-
-    /// Whether another stream has followed this one, which has not ended.
-    fn is_followed(&self, _: StreamNumber) -> bool {
-        false
-    }
 }
 
 /// The outgoing messages of one stream, in send order.
@@ -108,6 +104,11 @@ impl Queue {
     /// Adds a message. Returns false, without adding it, if there is no room for it.
     pub(crate) fn push(&self, frame: &Frame) -> bool {
         self.push_within(self.capacity, frame)
+    }
+
+    /// Adds a control message, which may exceed the queue's capacity; see [`QueueState::push_control`].
+    pub(crate) fn push_control(&self, frame: &Frame) {
+        self.state.lock().push_control(frame, self.capacity);
     }
 
     /// Adds a message once the queue is at most a quarter full, which leaves room for senders that cannot wait.

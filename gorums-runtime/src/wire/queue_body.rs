@@ -1,6 +1,7 @@
-//! The body of a stream's request or response.
+//! Sources of outgoing messages, and the HTTP body that sends them.
 
 use std::convert::Infallible;
+use std::fmt::Debug;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -12,17 +13,45 @@ use super::pending::Burst;
 use super::queue::Bursts;
 use super::stream_number::StreamNumber;
 
-/// A body fed from a queue.
+/// One or more complete, length-prefixed messages.
+///
+/// Only a send queue creates this type, and it cannot be split. Code that interleaves these values therefore cannot
+/// put one message inside another.
+#[derive(Debug)]
+pub(crate) struct WholeMessages(Bytes);
+
+impl WholeMessages {
+    /// Returns the bytes for HTTP/2. They may be split into chunks, but no longer interleaved.
+    pub(crate) fn into_bytes(self) -> Bytes {
+        self.0
+    }
+}
+
+/// A stream of outgoing messages.
+pub(crate) trait MessageSource: Debug + Send {
+    /// Returns the next messages, or `None` at the end of the stream.
+    fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>>;
+
+    /// Polls the source as an HTTP body.
+    fn poll_data(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        let messages = ready!(self.poll_messages(cx));
+        Poll::Ready(messages.map(|messages| Ok(Frame::data(messages.into_bytes()))))
+    }
+}
+
+/// The messages that a send queue holds for one stream.
 #[derive(Debug)]
 pub(crate) struct QueueBody<Q> {
     queue: Arc<Q>,
     stream: StreamNumber,
-    /// Empty between bursts.
+    /// Reused buffer, empty between polls.
     burst: Burst,
 }
 
 impl<Q> QueueBody<Q> {
-    /// The messages of `queue` for `stream`.
     pub(crate) fn new(queue: Arc<Q>, stream: StreamNumber) -> Self {
         Self {
             queue,
@@ -32,10 +61,15 @@ impl<Q> QueueBody<Q> {
     }
 }
 
-impl<Q: Bursts> QueueBody<Q> {
-    /// Whether another stream has followed this one, which has not ended.
-    pub(super) fn is_followed(&self) -> bool {
-        self.queue.is_followed(self.stream)
+impl<Q: Bursts> MessageSource for QueueBody<Q> {
+    fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
+        while ready!(self.queue.poll_take(self.stream, &mut self.burst, cx)) {
+            let bytes = self.burst.send();
+            if !bytes.is_empty() {
+                return Poll::Ready(Some(WholeMessages(bytes)));
+            }
+        }
+        Poll::Ready(None)
     }
 }
 
@@ -47,17 +81,6 @@ impl<Q: Bursts> http_body::Body for QueueBody<Q> {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        let Self {
-            queue,
-            stream,
-            burst,
-        } = &mut *self;
-        while ready!(queue.poll_take(*stream, burst, cx)) {
-            let bytes = burst.send();
-            if !bytes.is_empty() {
-                return Poll::Ready(Some(Ok(Frame::data(bytes))));
-            }
-        }
-        Poll::Ready(None)
+        self.poll_data(cx)
     }
 }

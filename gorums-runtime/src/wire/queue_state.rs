@@ -13,6 +13,9 @@ use super::pending::{Burst, Pending};
 use super::stream_number::StreamNumber;
 use crate::call::Receipt;
 
+/// The queue length below which a control message is always accepted.
+const MIN_CONTROL_MESSAGES: usize = 4096;
+
 /// The messages that a stream is going to take, as a plain value.
 #[derive(Debug)]
 pub(crate) struct QueueState {
@@ -82,8 +85,19 @@ impl QueueState {
         self.pending.numbers()
     }
 
-    /// Ends the current stream: its messages, and those that are enqueued from now on, are for the stream `next`.
-    pub(crate) fn turn_over(&mut self, next: StreamNumber) {
+    /// Moves the queued requests to the stream `next`, and returns a queue for the current stream. Control messages stay
+    /// with the current stream, because they refer to its calls.
+    pub(crate) fn hand_over(&mut self, next: StreamNumber) -> Self {
+        let current = Self {
+            pending: self.pending.split_off_control(),
+            ..Self::new(self.stream)
+        };
+        self.turn_over(next);
+        current
+    }
+
+    /// Makes `next` the stream that takes the messages.
+    fn turn_over(&mut self, next: StreamNumber) {
         self.stream = next;
         self.opened = None;
         // Lets the sender of the ended stream notice its end.
@@ -129,6 +143,19 @@ impl QueueState {
     ) {
         self.pending.push(frame, number, receipt);
         self.note();
+    }
+
+    /// Adds a small control message, such as a cancellation, and wakes the sender. The message is dropped only if the
+    /// queue is far beyond its `capacity`.
+    pub(crate) fn push_control(&mut self, frame: &Frame, capacity: Capacity) {
+        let max_len = capacity
+            .messages
+            .saturating_mul(2)
+            .max(MIN_CONTROL_MESSAGES);
+        if self.len() < max_len && frame.as_slice().len() <= Frame::SMALL {
+            self.push(frame, None, None);
+            self.wake();
+        }
     }
 
     /// The sender, if it waits for messages. Wake it without the queue's lock, which it will take.

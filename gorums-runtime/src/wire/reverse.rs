@@ -1,4 +1,4 @@
-//! Calls that a server makes to its client, on the stream that the client has opened.
+//! Multiplexing of a stream's own messages with those of reverse (server-to-client) calls.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -6,53 +6,44 @@ use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use futures::FutureExt;
-use http_body::{Body as _, Frame};
+use http_body::Frame;
 use tokio::sync::oneshot;
-use tonic::body::Body;
 
-use super::head::Head;
-use super::headers::FOLLOWS;
 use super::queue::Bursts;
-use super::queue_body::QueueBody;
+use super::queue_body::{MessageSource, QueueBody, WholeMessages};
 
-/// The outgoing messages of the calls in the reverse direction, for the stream that carries them.
+/// Attaches a message source to a [`ReverseBody`].
+pub(crate) type AttachReverse = oneshot::Sender<Box<dyn MessageSource>>;
+
+/// The outgoing messages of reverse calls: requests at the server, replies at the client.
 #[derive(Debug)]
 pub(crate) struct ReverseBody(Source);
 
 #[derive(Debug)]
 enum Source {
     /// There has been no call yet.
-    Unopened(oneshot::Receiver<Body>),
-    Open(Body),
+    Unopened(oneshot::Receiver<Box<dyn MessageSource>>),
+    Open(Box<dyn MessageSource>),
     Ended,
 }
 
 impl ReverseBody {
-    /// Creates a body, and what gives it its messages once there is a first call.
-    pub(crate) fn new() -> (oneshot::Sender<Body>, Self) {
+    /// Creates a body that stays empty until the first reverse call attaches a source.
+    pub(crate) fn new() -> (AttachReverse, Self) {
         let (sender, receiver) = oneshot::channel();
         (sender, Self(Source::Unopened(receiver)))
     }
 
-    /// Whether no message can come any more.
-    fn has_ended(&self) -> bool {
-        matches!(self.0, Source::Ended)
-    }
-
-    /// Returns the next messages. Pending for ever after the last one: the stream goes on without them.
-    pub(crate) fn poll_bytes(&mut self, cx: &mut Context<'_>) -> Poll<Bytes> {
+    /// Returns the next messages. Stays pending after the last one, because the stream outlives its reverse calls.
+    fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<WholeMessages> {
         loop {
             self.0 = match &mut self.0 {
-                Source::Unopened(receiver) => match ready!(receiver.poll_unpin(cx)) {
-                    Ok(body) => Source::Open(body),
-                    Err(_) => Source::Ended,
-                },
-                Source::Open(body) => match ready!(Pin::new(body).poll_frame(cx)) {
-                    Some(Ok(frame)) => match frame.into_data() {
-                        Ok(bytes) => return Poll::Ready(bytes),
-                        Err(_) => Source::Ended,
-                    },
-                    Some(Err(_)) | None => Source::Ended,
+                Source::Unopened(receiver) => {
+                    ready!(receiver.poll_unpin(cx)).map_or(Source::Ended, Source::Open)
+                }
+                Source::Open(source) => match ready!(source.poll_messages(cx)) {
+                    Some(messages) => return Poll::Ready(messages),
+                    None => Source::Ended,
                 },
                 Source::Ended => return Poll::Pending,
             };
@@ -60,16 +51,13 @@ impl ReverseBody {
     }
 }
 
-/// The body of a stream's request or response, which may also carry the messages of calls in the reverse direction.
+/// A stream's own messages, interleaved with those of reverse calls. It ends when the stream's own messages end.
 #[derive(Debug)]
 pub(crate) struct CarryingBody<Q> {
     own: QueueBody<Q>,
-    /// `None` if there are no such calls.
     reverse: Option<ReverseBody>,
-    /// Which of the two is asked first. They take turns, so that neither starves.
+    /// The two sources alternate, so that neither starves.
     is_reverse_first: bool,
-    /// Whether the stream has no messages of its own any more, and stays open for the replies to the peer's calls.
-    is_rest: bool,
 }
 
 impl<Q> CarryingBody<Q> {
@@ -78,20 +66,29 @@ impl<Q> CarryingBody<Q> {
             own,
             reverse,
             is_reverse_first: false,
-            is_rest: false,
         }
     }
 }
 
-/// The message that tells a server that the client sends no more requests on the stream.
-fn last() -> Option<Bytes> {
-    let last = Head {
-        entry: Some((FOLLOWS, "")),
-        ..Head::default()
-    };
-    // It is never too large.
-    let frame = last.alone().ok()?;
-    Some(Bytes::copy_from_slice(frame.as_slice()))
+impl<Q: Bursts> MessageSource for CarryingBody<Q> {
+    fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
+        let Some(reverse) = &mut self.reverse else {
+            return self.own.poll_messages(cx);
+        };
+        if self.is_reverse_first
+            && let Poll::Ready(messages) = reverse.poll_messages(cx)
+        {
+            self.is_reverse_first = false;
+            return Poll::Ready(Some(messages));
+        }
+        if let Poll::Ready(messages) = self.own.poll_messages(cx) {
+            self.is_reverse_first = true;
+            return Poll::Ready(messages);
+        }
+        let messages = ready!(reverse.poll_messages(cx));
+        self.is_reverse_first = false;
+        Poll::Ready(Some(messages))
+    }
 }
 
 impl<Q: Bursts> http_body::Body for CarryingBody<Q> {
@@ -102,37 +99,7 @@ impl<Q: Bursts> http_body::Body for CarryingBody<Q> {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        let Self {
-            own,
-            reverse,
-            is_reverse_first,
-            is_rest,
-        } = &mut *self;
-        let Some(reverse) = reverse else {
-            return Pin::new(own).poll_frame(cx);
-        };
-        if *is_rest {
-            return match reverse.poll_bytes(cx) {
-                Poll::Ready(bytes) => Poll::Ready(Some(Ok(Frame::data(bytes)))),
-                Poll::Pending if reverse.has_ended() => Poll::Ready(None),
-                Poll::Pending => Poll::Pending,
-            };
-        }
-        if *is_reverse_first && let Poll::Ready(bytes) = reverse.poll_bytes(cx) {
-            *is_reverse_first = false;
-            return Poll::Ready(Some(Ok(Frame::data(bytes))));
-        }
-        if let Poll::Ready(frame) = Pin::new(&mut *own).poll_frame(cx) {
-            *is_reverse_first = true;
-            if frame.is_none() && !reverse.has_ended() && own.is_followed() {
-                *is_rest = true;
-                return Poll::Ready(last().map(|last| Ok(Frame::data(last))));
-            }
-            return Poll::Ready(frame);
-        }
-        let bytes = ready!(reverse.poll_bytes(cx));
-        *is_reverse_first = false;
-        Poll::Ready(Some(Ok(Frame::data(bytes))))
+        self.poll_data(cx)
     }
 }
 
@@ -181,11 +148,8 @@ mod tests {
 
     fn next(body: &mut CarryingBody<Queue>) -> Poll<Option<Vec<u64>>> {
         let mut cx = Context::from_waker(Waker::noop());
-        let frame = Pin::new(body).poll_frame(&mut cx);
-        frame.map(|frame| {
-            let frame = frame?.expect("it cannot fail");
-            Some(numbers(frame.into_data().expect("data")))
-        })
+        let messages = ready!(body.poll_messages(&mut cx));
+        Poll::Ready(messages.map(|messages| numbers(messages.into_bytes())))
     }
 
     #[test]
@@ -197,9 +161,7 @@ mod tests {
         push(&own, 1);
         assert_eq!(next(&mut body), Poll::Ready(Some(vec![1])));
         assert_eq!(next(&mut body), Poll::Pending);
-        sender
-            .send(Body::new(reverse_queue_body))
-            .expect("it waits");
+        sender.send(Box::new(reverse_queue_body)).expect("it waits");
         push(&own, 2);
         push(&reverse, 5);
         assert_eq!(next(&mut body), Poll::Ready(Some(vec![5])));
@@ -214,9 +176,7 @@ mod tests {
         let (reverse, reverse_queue_body) = queue();
         let (sender, reverse_body) = ReverseBody::new();
         let mut body = CarryingBody::new(own_body, Some(reverse_body));
-        sender
-            .send(Body::new(reverse_queue_body))
-            .expect("it waits");
+        sender.send(Box::new(reverse_queue_body)).expect("it waits");
         push(&reverse, 5);
         reverse.close();
         assert_eq!(next(&mut body), Poll::Ready(Some(vec![5])));

@@ -130,7 +130,6 @@ fn answer(pipeline: &mut Pipeline, number: CallNumber, method: &[u8], what: &str
         }
         Answer::Delivered => "delivered",
         Answer::Late(..) => "late",
-        Answer::Refused(_) => "refused",
         Answer::Unexpected => "unexpected",
     }
 }
@@ -206,12 +205,11 @@ fn a_call_that_leaves_too_many_replies_unread_fails_on_that_node() {
     let _ = pipeline.send(&frame(call.number, 1), call.sender());
     let method = b"proto.Storage.Watch";
     let mut reply = || answer(&mut pipeline, number(0), method, "reply");
-    assert_eq!(
-        [reply(), reply(), reply()],
-        ["delivered", "delivered", "refused"]
-    );
+    assert_eq!([reply(), reply(), reply()], ["delivered"; 3]);
     assert_eq!(reply(), "unexpected");
     assert_eq!(call.events(), ["reply", "reply", "ResourceExhausted"]);
+    pipeline.open(true);
+    assert_eq!(sent(&mut pipeline), [-1], "the handler is cancelled");
 }
 
 #[test]
@@ -264,6 +262,29 @@ fn a_retired_stream_has_the_answers_to_what_was_sent_on_it_and_the_next_one_the_
     for call in &calls[2..] {
         assert_eq!(reply(&mut pipeline, call.number), "delivered");
     }
+}
+
+#[test]
+fn cancellations_go_to_the_stream_of_their_request() {
+    let mut pipeline = pipeline(10);
+    pipeline.open(true);
+    let calls = [0, 1, 2].map(|index| Call::new(index, &READ));
+    for call in &calls[..2] {
+        let _ = pipeline.send(&frame(call.number, 10), call.sender());
+    }
+    assert_eq!(sent(&mut pipeline), [1, 2]);
+    // Both are still queued when the GOAWAY arrives.
+    pipeline.cancel(calls[0].number);
+    let _ = pipeline.send(&frame(calls[2].number, 10), calls[2].sender());
+    let first = StreamNumber::FIRST;
+    assert_eq!(pipeline.retire(first, first.next()), IsFirst(true));
+    pipeline.cancel(calls[1].number);
+    pipeline.open(true);
+    assert_eq!(sent(&mut pipeline), [3]);
+    let (mut burst, mut cx) = (Burst::default(), Context::from_waker(Waker::noop()));
+    assert!(pipeline.poll_take(first, &mut burst, &mut cx).is_ready());
+    // The message with the number 0 marks the last request.
+    assert_eq!(numbers(burst.send()), [-1, 0, -2]);
 }
 
 /// Enqueues `count` one-way messages.

@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use http::HeaderMap;
-use http_body::{Body as _, Frame};
+use http_body::Frame;
 use tokio_util::sync::DropGuard;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
@@ -15,7 +15,7 @@ use tonic::Status;
 use super::keep_alive::KeepAlive;
 use crate::server::handler::{Counted, Progress, Visit, next_piece};
 use crate::support::Mutex;
-use crate::wire::{Account, CarryingBody, MAX_FRAME, Queue};
+use crate::wire::{Account, CarryingBody, MAX_FRAME, MessageSource, Queue, WholeMessages};
 
 /// The most bytes that HTTP/2 gets at once. It keeps them until the client's window lets them through.
 const PIECE: usize = MAX_FRAME as usize;
@@ -24,20 +24,32 @@ const PIECE: usize = MAX_FRAME as usize;
 /// take them is [noticed](Progress).
 const SHORT: usize = 16 * 1024;
 
-/// The replies on a stream, the server's own calls to the client, and the status that it ends with.
+/// The messages that a session sends: its replies, and the server's own calls to the client.
+#[derive(Debug)]
+pub(super) struct Outgoing {
+    pub(super) messages: CarryingBody<Queue>,
+    /// Aborts the session when the transport drops this value, as it does when the client disconnects.
+    pub(super) _abort: DropGuard,
+    /// Counts the stream for as long as the transport holds this value.
+    pub(super) _counted: (Visit, TaskTrackerToken),
+}
+
+impl MessageSource for Outgoing {
+    fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
+        self.messages.poll_messages(cx)
+    }
+}
+
+/// The HTTP response body of a stream: its messages in chunks, and then its status.
 #[derive(Debug)]
 pub(super) struct ReplyBody {
-    /// `None` once the stream has ended.
-    pub(super) replies: Option<CarryingBody<Queue>>,
+    outgoing: Outgoing,
     /// Present if the client asks for it.
-    pub(super) keep_alive: Option<KeepAlive>,
-    pub(super) outlet: Arc<Outlet>,
+    keep_alive: Option<KeepAlive>,
+    outlet: Arc<Outlet>,
     /// Whether the outlet holds the rest of long replies.
-    pub(super) has_rest: bool,
-    /// Cancels the stream when HTTP/2 drops the body, as it does when the client disconnects.
-    pub(super) _gone: DropGuard,
-    /// Count the stream for as long as HTTP/2 holds its response.
-    pub(super) _counted: (Visit, TaskTrackerToken),
+    has_rest: bool,
+    has_ended: bool,
 }
 
 /// Where the replies leave for HTTP/2, and how they end.
@@ -105,6 +117,20 @@ impl Outlet {
 }
 
 impl ReplyBody {
+    pub(super) fn new(
+        outgoing: Outgoing,
+        keep_alive: Option<KeepAlive>,
+        outlet: Arc<Outlet>,
+    ) -> Self {
+        Self {
+            outgoing,
+            keep_alive,
+            outlet,
+            has_rest: false,
+            has_ended: false,
+        }
+    }
+
     /// Returns the next bytes, of one or several replies; `None` at the end.
     fn poll_bytes(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         if self.has_rest {
@@ -113,17 +139,14 @@ impl ReplyBody {
             // If the rest was dropped, the stream ends: it cannot go on in the middle of a reply.
             return Poll::Ready(next.map(|(piece, _)| piece));
         }
-        let Some(replies) = &mut self.replies else {
-            return Poll::Ready(None);
-        };
-        let frame = match (Pin::new(replies).poll_frame(cx), &mut self.keep_alive) {
+        let messages = match (self.outgoing.poll_messages(cx), &mut self.keep_alive) {
             (Poll::Pending, Some(keep_alive)) => {
                 // Only between replies, never within one.
                 return keep_alive.poll_message(cx).map(Some);
             }
-            (frame, _) => ready!(frame),
+            (messages, _) => ready!(messages),
         };
-        let bytes = frame.and_then(|Ok(frame)| frame.into_data().ok());
+        let bytes = messages.map(WholeMessages::into_bytes);
         Poll::Ready(bytes.map(|bytes| match bytes.len() > SHORT {
             true => {
                 self.has_rest = true;
@@ -142,7 +165,7 @@ impl http_body::Body for ReplyBody {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        if self.replies.is_none() {
+        if self.has_ended {
             return Poll::Ready(None);
         }
         let bytes = self.poll_bytes(cx);
@@ -153,11 +176,11 @@ impl http_body::Body for ReplyBody {
             }
             return Poll::Ready(Some(Ok(Frame::data(bytes))));
         }
-        self.replies = None;
+        self.has_ended = true;
         Poll::Ready(Some(Ok(Frame::trailers(self.outlet.trailers()))))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.replies.is_none()
+        self.has_ended
     }
 }

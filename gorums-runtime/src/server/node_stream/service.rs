@@ -21,18 +21,19 @@ use super::keep_alive::KeepAlive;
 use super::methods::Methods;
 use super::named_clients::NamedClients;
 use super::opening::Opening;
-use super::reply_body::{Outlet, ReplyBody};
+use super::reply_body::{Outgoing, Outlet, ReplyBody};
 use super::session::Session;
 use crate::call::MethodDescriptor;
 use crate::clients::Clients;
 use crate::identity::NodeId;
 #[cfg(feature = "metrics")]
 use crate::metrics::{Metrics, ServerMeter};
-use crate::node_stream::{Carrier, ReverseServer};
+use crate::node_stream::{Carrier, ReverseServer, ReverseSession};
 #[cfg(feature = "metrics")]
 use crate::server::handler::Peers;
 use crate::server::handler::{
-    Answering, Caller, Claim, Counted, Member, Peer, Process, RefusedStreams, Terms, address,
+    Answering, Caller, Claim, Counted, Member, Peer, Process, RefusedStreams, Retired, Terms,
+    address,
 };
 use crate::wire::{
     ACCEPTED, Capacity, CarryingBody, EXTENSIONS, FOLLOWS, KEEP_ALIVE, Messages, PATH, Queue,
@@ -55,6 +56,16 @@ pub(crate) struct NodeStreams {
     pub(crate) stop: CancellationToken,
     /// Tracks the streams until their last reply has been sent.
     open: Arc<TaskTracker>,
+}
+
+/// The transport's end of a running session.
+struct SessionHandle {
+    opening: Opening,
+    outgoing: Outgoing,
+    queue: Arc<Queue>,
+    outlet: Arc<Outlet>,
+    /// Cancelled when `outgoing` is dropped. Cancelling it aborts the session.
+    ended: CancellationToken,
 }
 
 impl NodeStreams {
@@ -96,8 +107,8 @@ impl NodeStreams {
         self.measured = Some(peers);
     }
 
-    /// Opens a stream.
-    fn open(&self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
+    /// Admits a stream and spawns its session.
+    fn start_session(&self, request: http::Request<Body>) -> Result<SessionHandle, Status> {
         let (mut head, body) = request.into_parts();
         let Terms {
             limits, members, ..
@@ -120,7 +131,6 @@ impl NodeStreams {
             address,
         };
         let claim = members.claim(identity, claimant, &gone)?;
-        let keep_alive = opening.keep_alive.map(KeepAlive::new).transpose()?;
         let visit = self.terms.peers.admit(address, process, limits)?;
         let clients = self.clients.as_ref().filter(|_| opening.accepts_calls);
         let client = clients.and_then(|clients| {
@@ -159,34 +169,51 @@ impl NodeStreams {
             retired,
         };
         tokio::spawn(session.run(requests, Counted::new(&visit.backlog, 0)));
-        let (sending, end, timeout) = (Arc::clone(&outlet), ended.clone(), limits.stall_timeout);
+        let outgoing = Outgoing {
+            messages: replies,
+            _abort: ended.clone().drop_guard(),
+            _counted: (visit, self.open.token()),
+        };
+        Ok(SessionHandle {
+            opening,
+            outgoing,
+            queue,
+            outlet,
+            ended,
+        })
+    }
+
+    /// Opens a stream over HTTP/2.
+    fn open(&self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
+        let SessionHandle {
+            opening,
+            outgoing,
+            queue,
+            outlet,
+            ended,
+        } = self.start_session(request)?;
+        let keep_alive = opening.keep_alive.map(KeepAlive::new).transpose()?;
+        let (sending, timeout) = (Arc::clone(&outlet), self.terms.limits.stall_timeout);
         tokio::spawn(async move {
             // A client that does not read loses its stream, even if it has ended its requests, or has no more say here.
             let stalled = sending.progress.stalled(timeout);
-            if end.run_until_cancelled(stalled).await.is_some() {
+            if ended.run_until_cancelled(stalled).await.is_some() {
                 let status = Status::resource_exhausted(format!(
                     "the client has not read its replies for {timeout:?}"
                 ));
                 sending.end(status.clone());
                 queue.fail(&status);
                 sending.clear();
-                end.cancel();
+                ended.cancel();
             }
         });
         let promise = keep_alive.as_ref().map(KeepAlive::header);
-        let body = ReplyBody {
-            replies: Some(replies),
-            keep_alive,
-            outlet,
-            has_rest: false,
-            _gone: ended.drop_guard(),
-            _counted: (visit, self.open.token()),
-        };
+        let body = ReplyBody::new(outgoing, keep_alive, outlet);
         let mut response = http::Response::new(Body::new(body));
         let headers = response.headers_mut();
         let grpc = HeaderValue::from_static("application/grpc");
         headers.insert(http::header::CONTENT_TYPE, grpc);
-        members.introduce(headers);
+        self.terms.members.introduce(headers);
         if opening.extended {
             headers.insert(EXTENSIONS, HeaderValue::from_static("1"));
         }
@@ -200,14 +227,26 @@ impl NodeStreams {
 }
 
 impl ReverseServer for NodeStreams {
-    fn open(&self, node: NodeId, is_extended: bool, requests: Body) -> Result<Body, Status> {
+    fn open(
+        &self,
+        node: NodeId,
+        is_extended: bool,
+        requests: Body,
+    ) -> Result<ReverseSession, Status> {
         let mut request = http::Request::new(requests);
         request.extensions_mut().insert(Member(node));
         if is_extended {
             let extended = HeaderValue::from_static("1");
             request.headers_mut().insert(EXTENSIONS, extended);
         }
-        Ok(Self::open(self, request)?.into_body())
+        let drain = CancellationToken::new();
+        request.extensions_mut().insert(Retired(drain.clone()));
+        let session = self.start_session(request)?;
+        Ok(ReverseSession {
+            replies: Box::new(session.outgoing),
+            drain,
+            ended: session.ended,
+        })
     }
 
     fn ended(&self) -> BoxFuture<'static, ()> {

@@ -283,10 +283,8 @@ impl Session {
             Received::Message(message) => self.take(message, came, work)?,
             Received::TooLarge(reply, bytes) if self.is_reply(&reply) => {
                 if let Some(client) = &self.client {
-                    let number = reply.number();
                     let status = self.terms.max_message_size.exceeded("reply", bytes);
                     client.deliver(reply.failed(&status));
-                    client.cancel(number);
                 }
             }
             Received::TooLarge(request, bytes) => {
