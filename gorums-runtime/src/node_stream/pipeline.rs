@@ -13,7 +13,7 @@ use super::arrival::Arrival;
 use super::draining::DrainingStream;
 use super::inbox::{Event, Inbox};
 use super::stragglers::{Alarm, Stragglers};
-use super::unread::{SMALL, Unread};
+use super::unread::{RequestEnd, SMALL, Unread};
 use crate::call::{Deadline, Receipt};
 use crate::status::never_sent;
 use crate::wire::{
@@ -338,7 +338,7 @@ impl Pipeline {
             return self.answer_one_of_many(number, message, arrival, woken);
         }
         let request = request.remove();
-        self.note_end(number, &request, true);
+        self.note_end(number, &request, RequestEnd::of(message));
         if request.inbox.is_some() {
             return Answer::Only(request);
         }
@@ -565,20 +565,20 @@ impl Pipeline {
 
     /// Notes that a request is answered, or forgotten.
     #[inline]
-    fn note_end(&mut self, number: CallNumber, request: &Request, is_answered: bool) {
+    fn note_end(&mut self, number: CallNumber, request: &Request, end: RequestEnd) {
         match request.stream.and_then(|stream| self.draining(stream)) {
             Some(draining) => {
-                draining.unread.end_request(number, is_answered);
+                draining.unread.end_request(number, end);
                 draining.end_request();
             }
-            None => self.unread.end_request(number, is_answered),
+            None => self.unread.end_request(number, end),
         }
     }
 
     /// Forgets a request, if the node has yet to answer it.
     fn forget(&mut self, number: CallNumber) -> Option<Request> {
         let request = self.requests.remove(&number)?;
-        self.note_end(number, &request, false);
+        self.note_end(number, &request, RequestEnd::Forgotten);
         if request.inbox.is_none() {
             self.stragglers.end(&self.requests);
         }

@@ -1,6 +1,8 @@
 //! What a node may not have read yet.
 
-use crate::wire::CallNumber;
+use tonic::Code;
+
+use crate::wire::{CallNumber, StreamMessage};
 
 /// The bytes from which on h2 does not count a frame as small. What an unread frame lacks counts against its connection,
 /// which is closed in the end.
@@ -26,6 +28,27 @@ struct Sent {
     lacking: u64,
     /// The number of one-way messages.
     one_way: u64,
+}
+
+/// How a request ended, which tells how far the node got with earlier messages.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum RequestEnd {
+    /// The node has started the handlers of all earlier messages.
+    Dispatched,
+    /// The node has read all earlier messages. They may still be in its backlog, since a rejection can overtake them.
+    Rejected,
+    /// The request tells nothing.
+    Forgotten,
+}
+
+impl RequestEnd {
+    #[inline]
+    pub(super) fn of(reply: &StreamMessage<'_>) -> Self {
+        match reply.failure().map(|status| status.code()) {
+            Some(Code::OutOfRange | Code::ResourceExhausted | Code::Unavailable) => Self::Rejected,
+            _ => Self::Dispatched,
+        }
+    }
 }
 
 impl Unread {
@@ -57,13 +80,15 @@ impl Unread {
 
     /// Notes that a request is answered, or forgotten.
     #[inline]
-    pub(super) fn end_request(&mut self, number: CallNumber, is_answered: bool) {
+    pub(super) fn end_request(&mut self, number: CallNumber, end: RequestEnd) {
         if let Some((probe, sent)) = self.probe
             && probe == number
         {
             self.probe = None;
-            if is_answered {
-                self.read = sent;
+            match end {
+                RequestEnd::Dispatched => self.read = sent,
+                RequestEnd::Rejected => self.read.lacking = sent.lacking,
+                RequestEnd::Forgotten => {}
             }
         }
     }
@@ -77,7 +102,7 @@ impl Unread {
                 self.add_one_way();
             }
             // Its answer says nothing of the retired stream.
-            retired.end_request(number, false);
+            retired.end_request(number, RequestEnd::Forgotten);
         }
         retired.sent.one_way = retired.sent.one_way.saturating_sub(self.sent.one_way);
         retired

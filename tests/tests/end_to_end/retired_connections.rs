@@ -204,7 +204,8 @@ async fn a_client_that_stays_on_a_retired_connection_loses_its_stream_after_the_
     let replies = grpc.streaming(requests, path, codec).await;
     let mut replies = replies.expect("a stream").into_inner();
     let end = soon("the end of the stream", replies.message()).await;
-    assert_eq!(end.expect("it ends well"), None);
+    let status = end.expect_err("requests may have been on their way");
+    assert_eq!(status.code(), tonic::Code::Unavailable);
 }
 
 #[tokio::test]

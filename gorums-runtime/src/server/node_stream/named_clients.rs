@@ -30,12 +30,10 @@ pub(super) struct NamedClients(Arc<Mutex<HashMap<ClientName, Client>>>);
 struct Client {
     /// The number of its newest stream.
     newest: Option<u64>,
-    /// Ends that stream.
-    end: CancellationToken,
+    /// The number of each stream that has a [`StreamPlace`], and the token that aborts it.
+    streams: Vec<(u64, CancellationToken)>,
     /// Held by the stream whose requests are being handled.
     line: Arc<tokio::sync::Mutex<()>>,
-    /// The number of memberships that exist.
-    memberships: usize,
 }
 
 /// A stream's place among those of its client. Dropping it gives the place up.
@@ -53,7 +51,7 @@ pub(super) struct Turn {
 }
 
 impl NamedClients {
-    /// Adds a stream and ends the client's older one, unless this one `follows` it. A still newer stream will end this one
+    /// Adds a stream and ends the client's older ones, unless this one `follows` them. A still newer stream will end this one
     /// through `end`.
     ///
     /// # Errors
@@ -74,13 +72,11 @@ impl NamedClients {
             )));
         }
         entry.newest = Some(number);
-        entry.memberships += 1;
-        let line = Arc::clone(&entry.line);
-        let older = std::mem::replace(&mut entry.end, end.clone());
-        drop(clients);
         if !follows {
-            older.cancel();
+            entry.streams.iter().for_each(|(_, older)| older.cancel());
         }
+        entry.streams.push((number, end.clone()));
+        let line = Arc::clone(&entry.line);
         Ok(Arc::new(StreamPlace {
             clients: self.clone(),
             stream,
@@ -113,8 +109,9 @@ impl StreamPlace {
 impl Drop for StreamPlace {
     fn drop(&mut self) {
         if let Entry::Occupied(mut entry) = self.clients.0.lock().entry(self.stream.client) {
-            entry.get_mut().memberships -= 1;
-            if entry.get().memberships == 0 {
+            let streams = &mut entry.get_mut().streams;
+            streams.retain(|(number, _)| *number != self.stream.number);
+            if streams.is_empty() {
                 entry.remove();
             }
         }

@@ -51,18 +51,20 @@ pub(super) struct Session {
     pub(super) gone: CancellationToken,
     /// Cancelled when the server shuts down.
     pub(super) stop: CancellationToken,
-    /// The stream then ends as if the server shut down.
+    /// Cancelled when the connection has had a GOAWAY and the grace period is over.
     pub(super) retired: Retired,
 }
 
 /// Why a stream stops working on its requests, for now or for good.
 enum Pause {
-    /// The client has ended the stream, and all requests are handled.
+    /// The stream accepts no more requests, and all accepted ones are handled.
     Done,
     /// Other tasks get their turn.
     Yield,
     /// The server shuts down.
     Stopped,
+    /// The client has stayed on a connection for the whole grace period after its GOAWAY.
+    Retired,
     /// The client has disconnected or opened a newer stream.
     Gone,
 }
@@ -91,25 +93,17 @@ impl Session {
         self.queue.close();
     }
 
-    /// Waits for the stream's turn, and then reads requests and runs their handlers until there are no more.
+    /// Reads requests and runs their handlers until there are no more.
     ///
     /// # Errors
     ///
     /// Why the stream ends before the client ends it.
     async fn serve(&self, requests: &mut Messages, work: &mut Work) -> Result<(), Status> {
         if let Some(membership) = &self.membership {
-            // The stream stays unread meanwhile, so that HTTP/2's flow control holds the client back.
-            tokio::select! {
-                biased;
-                end = self.next_end(true) => return Err(match end {
-                    Pause::Stopped => stopped(),
-                    _ => self.gone(),
-                }),
-                turn = Arc::clone(membership).turn() => work.turn = Some(turn),
-            }
+            work.wait_for_turn(Arc::clone(membership).turn().boxed());
         }
-        let mut end = pin!(Seldom::new(self.next_end(true)));
-        let mut has_yielded = false;
+        let mut end = pin!(Seldom::new(self.next_end(true, true)));
+        let mut has_yielded = true;
         loop {
             let pause = poll_fn(|cx| {
                 // A busy stream never reaches the arm below that polls `end`, so check after each yield.
@@ -135,15 +129,24 @@ impl Session {
                 }
             });
             match pause.await? {
-                Pause::Done => return Ok(()),
+                // OK tells the client that every request was handled or answered, so it must not be sent while
+                // further requests may be on their way.
+                Pause::Done if work.closed || work.is_last => return Ok(()),
+                Pause::Done => return Err(self.rejection()),
                 Pause::Yield => {
                     tokio::task::yield_now().await;
                     has_yielded = true;
                 }
                 Pause::Stopped => {
-                    work.closed = true;
-                    end.set(Seldom::new(self.next_end(false)));
+                    work.is_rejecting = true;
+                    end.set(Seldom::new(self.next_end(false, false)));
                     self.refuse(std::mem::take(&mut work.backlog))?;
+                }
+                Pause::Retired => {
+                    // A client that has moved to a newer stream ends this one itself. Its last requests may still be
+                    // held back by flow control.
+                    work.is_rejecting = !work.is_last && !self.is_superseded();
+                    end.set(Seldom::new(self.next_end(true, false)));
                 }
                 Pause::Gone => return Err(self.gone()),
             }
@@ -172,23 +175,35 @@ impl Session {
         }
     }
 
-    /// Waits for an end from outside. Does not look for a shutdown unless `may_stop`.
-    async fn next_end(&self, may_stop: bool) -> Pause {
+    /// Waits for an end from outside. The flags exclude the events that have already happened.
+    async fn next_end(&self, may_stop: bool, may_retire: bool) -> Pause {
         tokio::select! {
             biased;
             () = self.gone.cancelled() => Pause::Gone,
             () = self.stop.cancelled(), if may_stop => Pause::Stopped,
-            () = self.retired.0.cancelled(), if may_stop => Pause::Stopped,
+            () = self.retired.0.cancelled(), if may_retire => Pause::Retired,
         }
+    }
+
+    /// Returns whether the client has opened a newer stream.
+    fn is_superseded(&self) -> bool {
+        self.membership
+            .as_ref()
+            .is_some_and(|it| it.is_superseded())
+    }
+
+    /// Returns the status of requests that a draining stream rejects.
+    fn rejection(&self) -> Status {
+        Status::unavailable(if self.stop.is_cancelled() {
+            "the server is shutting down"
+        } else {
+            "the stream was closed after a GOAWAY"
+        })
     }
 
     /// Why the client no longer waits for the stream.
     fn gone(&self) -> Status {
-        if self
-            .membership
-            .as_ref()
-            .is_some_and(|it| it.is_superseded())
-        {
+        if self.is_superseded() {
             return Status::aborted("a newer stream of the same client has taken this one's place");
         }
         let ended = self.claim.as_ref().and_then(Claim::end);
@@ -218,6 +233,7 @@ impl Session {
         cx: &mut task::Context<'_>,
     ) -> Poll<Result<Pause, Status>> {
         work.burst.end();
+        work.refresh(cx);
         for _ in 0..STEPS {
             if let Poll::Ready(outcome) = work.poll_handlers(&self.queue, cx) {
                 outcome?;
@@ -252,7 +268,7 @@ impl Session {
 
     /// Refuses the requests that wait when the server shuts down.
     fn refuse(&self, mut backlog: Backlog) -> Result<(), Status> {
-        let status = stopped();
+        let status = self.rejection();
         while let Some(Waiting {
             request, payload, ..
         }) = backlog.pop()
@@ -318,6 +334,13 @@ impl Session {
         work: &mut Work,
     ) -> Result<(), Status> {
         let name = message.method();
+        if work.is_rejecting {
+            return self.fail(
+                message.number(),
+                MethodName::Received(name),
+                &self.rejection(),
+            );
+        }
         if let Some(excess) = message.excess() {
             return self.fail(message.number(), MethodName::Received(name), &excess);
         }
@@ -393,9 +416,4 @@ impl Session {
     fn fail(&self, number: u64, method: MethodName<'_>, status: &Status) -> Result<(), Status> {
         reply(&self.queue, &failure(number, method, status)?)
     }
-}
-
-/// The status of requests that have not begun when the server shuts down.
-fn stopped() -> Status {
-    Status::unavailable("the server is shutting down")
 }

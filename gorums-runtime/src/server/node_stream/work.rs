@@ -5,6 +5,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{self, Poll};
 
+use futures::future::BoxFuture;
 use tonic::Status;
 
 use super::backlog::Backlog;
@@ -35,14 +36,21 @@ pub(super) struct Work {
     /// The memory for the next call's context.
     pub(super) spare_context: Option<Context>,
     released: ReleasedHandlers,
+    /// An upper bound on `released.len()`. Handlers end on other threads, and the decisions to wait and to be woken
+    /// must be based on the same count.
+    running: usize,
+    /// Pending while an older stream of the client has requests to start. Requests wait in the backlog meanwhile.
+    next_turn: Option<BoxFuture<'static, Turn>>,
     /// The stream's turn among those of its client, if the client names itself.
-    pub(super) turn: Option<Turn>,
+    turn: Option<Turn>,
     /// The index of the method that the last request called.
     pub(super) last_method: usize,
     /// Whether the client sends no more requests, but may have to reply to calls of the server.
     pub(super) is_last: bool,
-    /// Whether the stream takes no more requests.
+    /// Whether the client has half-closed the stream.
     pub(super) closed: bool,
+    /// Whether new requests are rejected. The stream is still read, for cancellations and replies to reverse calls.
+    pub(super) is_rejecting: bool,
     pub(super) burst: HandlerBurst,
     /// How many requests wait, as far as the metrics know.
     pub(super) noted: usize,
@@ -91,6 +99,22 @@ impl Work {
         }
     }
 
+    /// Starts no handler until `turn` completes.
+    pub(super) fn wait_for_turn(&mut self, turn: BoxFuture<'static, Turn>) {
+        self.next_turn = Some(turn);
+    }
+
+    /// Catches up with other tasks: released handlers and the client's older streams.
+    #[inline]
+    pub(super) fn refresh(&mut self, cx: &mut task::Context<'_>) {
+        self.running = self.released.len();
+        if let Some(next_turn) = &mut self.next_turn
+            && let Poll::Ready(turn) = next_turn.as_mut().poll(cx)
+        {
+            (self.turn, self.next_turn) = (Some(turn), None);
+        }
+    }
+
     /// Gives a call of the method with this index its turn: its handler begins. If that panics, no call has the turn.
     #[inline]
     pub(super) fn begin(
@@ -136,7 +160,7 @@ impl Work {
                 self.spare_context = context.and_then(Context::recycle);
                 return Poll::Ready(sent);
             }
-            let may_release = self.released.len() + 1 < self.backlog.most_handlers();
+            let may_release = self.running + 1 < self.backlog.most_handlers();
             if may_release && begun.context.poll_released(cx).is_ready() {
                 self.release(queue);
                 return Poll::Ready(Ok(()));
@@ -153,9 +177,9 @@ impl Work {
     pub(super) fn poll_released(&self, cx: &task::Context<'_>) -> Poll<Result<(), Status>> {
         let current = usize::from(self.current.is_some());
         let most = self.backlog.most_handlers().saturating_sub(current);
-        let awaited = match self.released.len() {
+        let awaited = match self.running {
             running if running >= most => most,
-            1.. if self.closed => 1,
+            1.. if self.closed || self.is_rejecting => 1,
             _ => 0,
         };
         self.released.poll_fewer(awaited, cx)
@@ -181,19 +205,24 @@ impl Work {
     /// Whether another request may begin.
     #[inline]
     pub(super) fn has_turn(&self) -> bool {
-        self.current.is_none() && self.released.len() < self.backlog.most_handlers()
+        self.current.is_none()
+            && self.next_turn.is_none()
+            && self.running < self.backlog.most_handlers()
     }
 
     /// Whether all requests are handled and no more can come.
     #[inline]
     pub(super) fn is_done(&self) -> bool {
-        self.closed && self.current.is_none() && self.backlog.is_empty() && self.released.len() == 0
+        (self.closed || self.is_rejecting)
+            && self.current.is_none()
+            && self.backlog.is_empty()
+            && self.running == 0
     }
 
     /// Lets the client's next stream have its turn, once this one has no more requests to begin.
     #[inline]
     pub(super) fn pass_turn(&mut self) {
-        let is_last = self.closed || self.is_last;
+        let is_last = self.closed || self.is_last || self.is_rejecting;
         if is_last && self.current.is_none() && self.backlog.is_empty() {
             self.turn = None;
         }
@@ -204,6 +233,7 @@ impl Work {
         if let (Some(begun), Some((_, handling))) = (self.current.take(), self.handling.take()) {
             let (number, queue) = (begun.framing.number, Arc::clone(queue));
             let released = self.released.add(number, begun.context.clone());
+            self.running += 1;
             tokio::spawn(async move {
                 let answer = run(handling, begun.context.method()).await;
                 released.end(begun.answer(&answer, &queue));
