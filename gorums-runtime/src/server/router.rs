@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 use tonic::body::Body;
 use tonic::server::NamedService;
 use tonic::service::Routes;
@@ -130,6 +131,7 @@ impl Router {
     /// The same services for one server, whose end is not that of others.
     pub(super) fn of_one_server(mut self) -> Self {
         self.streams.stop = self.streams.stop.child_token();
+        self.streams.terms.handlers = TaskTracker::new();
         self
     }
 
@@ -195,6 +197,11 @@ impl Router {
     /// How long a client may leave what waits for it unread.
     pub(super) fn stall_timeout(&self) -> Duration {
         self.streams.terms.limits.stall_timeout
+    }
+
+    /// Returns the tracker of running handlers.
+    pub(super) fn handlers(&self) -> &TaskTracker {
+        &self.streams.terms.handlers
     }
 
     /// Cancelling this token ends the node streams. They finish the requests that have begun and take no others.

@@ -109,13 +109,24 @@ impl Server {
         let mut server = self
             .transport
             .layer(MapRequestLayer::new(ConnectionInfo::reveal));
+        let handlers = router.handlers().clone();
         let server = server.add_routes(router.into_routes());
+        let drained = async {
+            server
+                .serve_with_incoming_shutdown(connections, stop)
+                .await?;
+            // A handler outlives its connection if the caller has left.
+            handlers.close();
+            handlers.wait().await;
+            Ok::<_, ServerError>(())
+        };
         let late = async {
             stopping.cancelled().await;
             tokio::time::sleep(self.grace).await;
         };
         tokio::select! {
-            served = server.serve_with_incoming_shutdown(connections, stop) => served?,
+            biased;
+            drained = drained => drained?,
             () = late => {}
         }
         drop(close);

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::runtime::Handle;
+use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
 use super::blocking::watched;
@@ -24,13 +25,20 @@ pub(super) struct Attended {
     /// `None` once it has ended.
     handler: Option<Handler>,
     limit: Option<TimeLimit>,
+    tracked: TaskTrackerToken,
 }
 
 type Handler = BoxFuture<'static, Result<AnyMessage, Status>>;
 
 impl Attended {
-    pub(super) fn new(context: Context, limit: Option<Duration>, handler: Handler) -> Self {
+    pub(super) fn new(
+        context: Context,
+        limit: Option<Duration>,
+        handler: Handler,
+        tracked: TaskTrackerToken,
+    ) -> Self {
         Self {
+            tracked,
             limit: limit.map(TimeLimit::new),
             handler: Some(handler),
             context,
@@ -85,7 +93,8 @@ impl Drop for Attended {
         self.context.abandon();
         // Outside a runtime the server has ended, and the handler cannot go on.
         if let Ok(runtime) = Handle::try_current() {
-            runtime.spawn(handler);
+            let handler = guarded(self.context.method(), handler);
+            self.tracked.task_tracker().spawn_on(handler, &runtime);
         }
     }
 }

@@ -155,7 +155,8 @@ impl PlainCalls {
     ) -> impl Future<Output = Result<Response<AnyMessage>, Status>> + Send + use<> {
         let most = self.terms.max_message_size;
         let handling = self.terms.abandoned.counting(&context, handling);
-        Attended::new(context, self.timeout, handling).map(move |reply| {
+        let tracked = self.terms.handlers.token();
+        Attended::new(context, self.timeout, handling, tracked).map(move |reply| {
             let reply = reply.map_err(sendable)?;
             most.check("reply", reply.encoded_len())?;
             Ok(Response::new(reply))

@@ -177,7 +177,7 @@ impl ReplyStream {
         let handler = terms.abandoned.counting(&context, handler);
         let handler = guarded(context.method(), handler);
         // A task of its own keeps the handler independent of how fast its caller reads.
-        tokio::spawn(async move {
+        terms.handlers.spawn(async move {
             if let Err(status) = handler.await {
                 // Fails only if the caller no longer waits.
                 let _ = sender.send((Err(status), None)).await;

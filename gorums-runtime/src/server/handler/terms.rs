@@ -1,5 +1,7 @@
 //! What all calls to a server have in common.
 
+use tokio_util::task::TaskTracker;
+
 use super::abandoned::AbandonedHandlers;
 use super::interceptor::Interceptors;
 use super::limits::StreamLimits;
@@ -13,6 +15,8 @@ use crate::metrics::ServerMeter;
 pub(crate) struct Terms {
     pub(crate) peers: Peers,
     pub(crate) abandoned: AbandonedHandlers,
+    /// Tracks running handlers, including those whose caller has left, so that shutdown can wait for them.
+    pub(crate) handlers: TaskTracker,
     pub(crate) limits: StreamLimits,
     /// The size that requests and replies may have.
     pub(crate) max_message_size: MessageSize,

@@ -99,6 +99,7 @@ impl ReleasedHandlers {
     ) -> Poll<Result<(), Status>> {
         let mut state = self.0.state.lock();
         if let Some(failure) = state.failure.take() {
+            self.0.running.fetch_sub(1, Ordering::Release);
             return Poll::Ready(Err(failure));
         }
         if self.len() < most {
@@ -132,6 +133,8 @@ impl Drop for ReleasedHandler {
         };
         let mut state = self.shared.state.lock();
         let context = state.contexts.remove(&self.id);
+        // One failure is enough to end the stream.
+        let failure = failure.filter(|_| state.failure.is_none());
         let is_awaited = match failure {
             None => self.shared.running.fetch_sub(1, Ordering::Release) <= state.awaited,
             Some(_) => {

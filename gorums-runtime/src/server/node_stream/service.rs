@@ -168,7 +168,9 @@ impl NodeStreams {
             stop: self.stop.clone(),
             retired,
         };
-        tokio::spawn(session.run(requests, Counted::new(&visit.backlog, 0)));
+        self.terms
+            .handlers
+            .spawn(session.run(requests, Counted::new(&visit.backlog, 0)));
         let outgoing = Outgoing {
             messages: replies,
             _abort: ended.clone().drop_guard(),

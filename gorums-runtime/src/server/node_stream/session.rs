@@ -80,9 +80,9 @@ impl Session {
             Err(Status::internal(format!("the stream panicked: {message}")))
         });
         self.terms.meter.note_waiting(&mut work.noted, 0);
+        // Handlers that still run have no caller.
+        work.cancel_all();
         if let Err(status) = outcome {
-            // The client gets no more replies.
-            work.abandon();
             let is_unread = matches!(status.code(), Code::ResourceExhausted | Code::Aborted);
             self.outlet.end(status.clone());
             if is_unread {
@@ -91,6 +91,9 @@ impl Session {
             }
         }
         self.queue.close();
+        drop((self, requests));
+        // The task lasts as long as its handlers, because shutdown waits for it.
+        work.join().await;
     }
 
     /// Reads requests and runs their handlers until there are no more.

@@ -251,13 +251,22 @@ impl Work {
         self.backlog.withdraw(number);
     }
 
-    /// Cancels all contexts, and lets the running handlers end in the background. Drops the requests that wait.
-    pub(super) fn abandon(mut self) {
+    /// Cancels the contexts of all running handlers, and drops the requests that wait.
+    pub(super) fn cancel_all(&mut self) {
+        (self.backlog, self.next_turn) = Default::default();
         self.released.cancel_all();
-        if let (Some(begun), Some((_, handling))) = (self.current.take(), self.handling) {
+        if let Some(begun) = &self.current {
             begun.context.abandon();
-            tokio::spawn(finish(handling, begun.context, self.turn));
         }
+    }
+
+    /// Waits for the handlers that still run after the stream has ended.
+    pub(super) async fn join(self) {
+        match (self.current, self.handling) {
+            (Some(begun), Some((_, handling))) => finish(handling, begun.context, self.turn).await,
+            _ => drop(self.turn),
+        }
+        while poll_fn(|cx| self.released.poll_fewer(1, cx)).await.is_err() {}
     }
 }
 
