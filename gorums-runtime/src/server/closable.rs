@@ -45,6 +45,8 @@ pub(super) struct Closable {
     retirement: Option<Alarm>,
     /// Goes off when the client has taken nothing for too long. `None` while nothing waits to be written.
     stalled: Option<Alarm>,
+    /// Bounds the lingering close. `None` until the write half is shut down.
+    linger: Option<Alarm>,
     /// The connection's share of the server's connection limit. `None` for those of the process to itself.
     _place: Option<OwnedSemaphorePermit>,
 }
@@ -62,7 +64,7 @@ pub(super) struct Closing {
     pub(super) handshake_timeout: Duration,
     /// How long clients may take nothing of what is written.
     pub(super) stall_timeout: Duration,
-    /// How long clients may stay on a connection that retires.
+    /// How long clients may stay on a connection after its GOAWAY, and how long a close lingers.
     pub(super) grace: Duration,
 }
 
@@ -89,6 +91,7 @@ impl Closable {
             written: Some(Frames::default()),
             retirement: None,
             stalled: None,
+            linger: None,
             closing,
             _place: place,
         }
@@ -132,6 +135,30 @@ impl Closable {
         let stalled = stalled.get_or_insert_with(|| after(self.closing.stall_timeout));
         ready!(stalled.poll_unpin(cx));
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
+    }
+
+    /// Discards input until the client closes its end, or the linger time is over.
+    ///
+    /// TCP resets a closed socket that receives data, such as a WINDOW_UPDATE. The reset destroys replies that the client
+    /// has not read yet.
+    fn poll_linger(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let is_over = self
+            .linger
+            .as_mut()
+            .is_none_or(|it| it.poll_unpin(cx).is_ready());
+        if is_over || self.poll_open(cx).is_err() {
+            return Poll::Ready(());
+        }
+        let mut discarded = [0; 4096];
+        let mut discarded = ReadBuf::new(&mut discarded);
+        match ready!(self.connection.as_mut().poll_read(cx, &mut discarded)) {
+            Ok(()) if !discarded.filled().is_empty() => {
+                // One read per poll, so that a client that floods the connection cannot occupy the thread.
+                cx.waker().wake_by_ref();
+                Poll::Pending
+            }
+            _ => Poll::Ready(()),
+        }
     }
 
     /// Notes that `bytes` were read.
@@ -229,7 +256,12 @@ impl AsyncWrite for Closable {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_out(cx, |connection, cx| connection.poll_shutdown(cx))
+        if self.linger.is_none() {
+            ready!(self.poll_out(cx, |connection, cx| connection.poll_shutdown(cx)))?;
+            // Before the handshake is complete, there are no replies to protect.
+            self.linger = self.handshake.is_none().then(|| after(self.closing.grace));
+        }
+        self.poll_linger(cx).map(Ok)
     }
 
     fn poll_write_vectored(
