@@ -91,6 +91,16 @@ pub(crate) fn blocked(method: &MethodDescriptor, duration: Duration) {
     );
 }
 
+/// Logs a panic in a handler of `method`.
+#[cold]
+pub(crate) fn handler_panicked(method: &MethodDescriptor, message: &str) {
+    tracing::error!(
+        target: TARGET,
+        { rpc.method = method.full_name(), error = message },
+        "handler_panicked"
+    );
+}
+
 /// Emits the event that a member of this process's system is connected.
 pub(crate) fn peer_connected(id: NodeId, address: &str) {
     tracing::info!(

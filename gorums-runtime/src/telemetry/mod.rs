@@ -71,6 +71,9 @@
 //! client connects without TLS to a server that uses it, or the other way round. Clients that say nothing are not
 //! reported, because load balancers connect only to see whether the port is open.
 //!
+//! A server emits an event of level `ERROR` with the message `handler_panicked` and the fields `rpc.method` and `error` when
+//! a handler panics.
+//!
 //! A server emits an event of level `WARN` with the message `handler_keeps_turn`, once per handler, if the handler has kept its
 //! turn on a node stream for a second while other requests of the stream wait behind it. Such a handler should
 //! call [`release`](crate::Context::release): if it waits for a peer whose own handler waits for one of these requests,
@@ -100,8 +103,8 @@ mod span;
 #[cfg(feature = "_tls-any")]
 pub(crate) use event::claim_refused;
 pub(crate) use event::{
-    blocked, claimed_again, failed, handshake_failed, kept_turn, micros, peer_connected, peer_lost,
-    replied, shows_replies, unresolved,
+    blocked, claimed_again, failed, handler_panicked, handshake_failed, kept_turn, micros,
+    peer_connected, peer_lost, replied, shows_replies, unresolved,
 };
 pub(crate) use span::{CallSpan, handler_failed, handler_span};
 

@@ -23,11 +23,10 @@ pub(super) fn reply(framing: Framing, outcome: Outcome<impl Message>, frame: &mu
     }
 }
 
-/// Writes nothing to the caller, unless the request is malformed or refused.
+/// Writes nothing to the caller, unless the request is rejected or its handler panics.
 #[inline]
 pub(super) fn no_reply(framing: Framing, outcome: Outcome<()>, frame: &mut Frame) {
-    // No caller waits to hear of a panic.
-    if let Ok(Err(status)) = outcome {
+    if let Err(status) = outcome.unwrap_or_else(|it| Err(panicked(framing.method, &it))) {
         fail(framing, &status, frame);
     }
 }

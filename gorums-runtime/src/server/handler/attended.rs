@@ -15,6 +15,7 @@ use super::context::Context;
 use super::time_limit::TimeLimit;
 use crate::call::{AnyMessage, MethodDescriptor};
 use crate::support::{self, Panicked, guard};
+use crate::telemetry;
 
 /// A handler whose caller waits for its outcome, for at most `limit`.
 ///
@@ -56,9 +57,10 @@ pub(super) async fn guarded<T>(
     outcome.unwrap_or_else(|it| Err(panicked(method, &it)))
 }
 
-/// The status of a call whose handler panicked.
+/// Logs a handler's panic, and returns the status of its call.
 #[cold]
 pub(super) fn panicked(method: &MethodDescriptor, panicked: &Panicked) -> Status {
+    telemetry::handler_panicked(method, &panicked.0);
     let (method, message) = (method.full_name(), &panicked.0);
     Status::internal(format!("the handler of {method} panicked: {message}"))
 }
