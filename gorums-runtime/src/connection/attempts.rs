@@ -116,11 +116,6 @@ impl Attempts {
         }
     }
 
-    /// Returns why there is no connection, if the latest attempt failed.
-    pub(super) fn failure(&self) -> Option<io::Error> {
-        self.0.state.lock().failure.clone().map(Failure::shared)
-    }
-
     /// Notes that an attempt has failed.
     fn fail(&self, cause: io::Error) {
         let mut state = self.0.state.lock();

@@ -22,7 +22,7 @@ use tokio::task::JoinSet;
 use tonic::{ConnectError, Status};
 
 use super::attempts::Attempts;
-use super::resending::Resending;
+use super::resending::{Resending, with_delivery};
 use crate::call::{Deadline, Receipt};
 use crate::status::{self, Unsent};
 use crate::support::{Mutex, Tasks, debug_fields};
@@ -110,7 +110,7 @@ impl Direct {
             let sent = self.send_once(request(), frame.clone(), receipt.clone());
             match sent.await {
                 Err(status) if resending.is_due(&status) => {}
-                sent => return sent,
+                sent => return sent.map_err(with_delivery),
             }
         }
     }
@@ -244,7 +244,7 @@ async fn connect(attempts: Attempts, tasks: Tasks) -> Connected {
 }
 
 /// The status of a call that got no connection, because of `error`.
-pub(super) fn unconnected(error: impl Error + Send + Sync + 'static) -> Status {
+fn unconnected(error: impl Error + Send + Sync + 'static) -> Status {
     status::unavailable(Box::new(ConnectError(Box::new(error))))
 }
 

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 use tokio::time::Instant;
+use tonic::Status;
 use tonic::transport::Channel;
-use tonic::{Code, Status};
 
-use super::direct::{Direct, unconnected};
+use super::direct::Direct;
 use super::endpoint::Endpoint;
 use crate::call::Deadline;
 use crate::status;
@@ -117,19 +117,5 @@ impl Link {
     /// Gives up the connections, because the node does not answer on them. The next request makes a new one.
     pub(crate) fn give_up(&self) {
         self.parts().endpoint.attempts.give_up();
-    }
-
-    /// Normalises the status of a failed request. If there is no connection, it has the reason for that: HTTP/2 only says
-    /// that the connection was lost.
-    pub(crate) fn normalise(&self, status: Status, deadline: Deadline) -> Status {
-        let is_lost = status::has_lost_connection(&status);
-        let status = status::normalise(status, deadline);
-        if is_lost
-            && status.code() == Code::Unavailable
-            && let Some(why) = self.parts().endpoint.attempts.failure()
-        {
-            return unconnected(why);
-        }
-        status
     }
 }

@@ -47,13 +47,22 @@ pub(crate) async fn send(
             Err(error) => error,
         };
         if !resending.is_due(&error) {
-            return Err(Status::from_error(error.into()));
+            return Err(with_delivery(Status::from_error(error.into())));
         }
         // The connection drops what it does not send. Fails if that was too much to keep.
         let whole = returned.await;
-        kept = whole.map_err(|_| Status::from_error(error.into()))?;
+        kept = whole.map_err(|_| with_delivery(Status::from_error(error.into())))?;
         let ready = channel.ready().await;
         ready.map_err(|error| status::unavailable(error.into()))?;
+    }
+}
+
+/// Records whether a request was delivered. `status` must be the failure of that request's last attempt, before any response.
+pub(super) fn with_delivery(status: Status) -> Status {
+    if status::fate(&status) == Fate::Unknown && !status::could_not_connect(&status) {
+        status
+    } else {
+        status::never_sent(&status)
     }
 }
 

@@ -9,6 +9,7 @@ use tonic::Status;
 use crate::call::{Envelope, KeptTurn, Method, decode};
 use crate::node::Node;
 use crate::node_stream::{Event, Inbox, Mail, Request, Sender};
+use crate::status::never_sent;
 use crate::wire::{CallNumber, Head};
 
 /// Sends `request` to one node, once there is room for it in the node's queue, and waits for the reply. The caller
@@ -36,7 +37,9 @@ pub(crate) async fn exchange<M: Method>(
         mail,
         has_ended: false,
     };
-    stream.send_or_wait(frame, Sender::Call(number, request))?;
+    stream
+        .send_or_wait(frame, Sender::Call(number, request))
+        .map_err(|status| never_sent(&status))?;
     match std::future::poll_fn(|cx| call.poll_event(cx)).await {
         Event::Reply { reply, .. } => {
             limit.check("reply", reply.len())?;

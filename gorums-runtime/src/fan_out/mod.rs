@@ -89,6 +89,11 @@ impl<R: Send + 'static> FanOut<R> {
         self.requests.len()
     }
 
+    /// Returns the number of nodes contacted so far.
+    pub(crate) fn contacted(&self) -> usize {
+        self.requests.contacted()
+    }
+
     /// What a call holds of one node's replies.
     pub(crate) fn reply_limit(&self) -> ReplyLimit {
         let node = self.configuration().any_node();

@@ -21,6 +21,7 @@ use crate::identity::NodeId;
 use crate::node::Node;
 use crate::node_info::NodeError;
 use crate::node_stream::{Event, Inbox, Mail, Reply, Request, Sender};
+use crate::status::never_sent;
 use crate::telemetry;
 use crate::wire::{CallNumber, Frame, Head, Payload};
 
@@ -32,8 +33,8 @@ pub(super) struct Requests {
     configuration: Configuration,
     /// Whether a node may reply several times.
     streams_replies: bool,
-    /// Whether some nodes were contacted.
-    is_sent: bool,
+    /// The number of nodes contacted so far.
+    contacted: usize,
     /// The number of the call, the same on all node streams.
     number: CallNumber,
     source: Source,
@@ -89,7 +90,7 @@ impl Requests {
         Self {
             configuration,
             streams_replies: method.streams_replies(),
-            is_sent: false,
+            contacted: 0,
             number,
             source,
             mail,
@@ -163,11 +164,17 @@ impl Requests {
     }
 
     /// When the nodes are contacted that are sent a request now.
-    fn begin_contact(&mut self) -> Instant {
-        match std::mem::replace(&mut self.is_sent, true) {
-            false => self.sent,
-            true => Instant::now(),
+    fn begin_contact(&self) -> Instant {
+        if self.contacted == 0 {
+            self.sent
+        } else {
+            Instant::now()
         }
+    }
+
+    /// Returns the number of nodes contacted so far.
+    pub(super) fn contacted(&self) -> usize {
+        self.contacted
     }
 
     /// Sends the same request to all of these nodes, in their order.
@@ -181,10 +188,11 @@ impl Requests {
     /// Sends a request to the node at `index`, which is contacted at `made`. If its queue is full, it fails at once.
     #[inline]
     fn send(&mut self, request: &Sealed, index: usize, made: Instant) {
+        self.contacted += 1;
         self.open += 1;
         match self.enqueue(request, index, made) {
             Ok(()) => self.waits[index] = true,
-            Err(status) => self.refused.push((index, status)),
+            Err(status) => self.refused.push((index, never_sent(&status))),
         }
     }
 

@@ -12,6 +12,7 @@ use super::responses::reply;
 use crate::call::{Deadline, Receipt};
 use crate::connection::Link;
 use crate::node_info::NodeInfo;
+use crate::status::normalise;
 use crate::support::Mutex;
 use crate::wire::{CallNumber, Capacity, Frame, Queue, QueueBody};
 
@@ -114,7 +115,7 @@ impl MessageStream {
         let body = QueueBody::new(Arc::clone(&self.queue), self.queue.stream());
         let answer = async { reply(head.send(&link, Body::new(body)).await?, &head).await };
         let answer = answer.await.map(drop);
-        answer.map_err(|status| link.normalise(status, Deadline::none()))
+        answer.map_err(|status| normalise(status, Deadline::none()))
     }
 }
 

@@ -15,6 +15,7 @@ use super::request_head::RequestHead;
 use super::responses;
 use crate::call::{Envelope, MessageOptions, Receipt, decode};
 use crate::connection::Link;
+use crate::status::normalise;
 use crate::wire::{CallNumber, Frame, Queue};
 
 /// An encoded request, to send to any number of nodes.
@@ -54,15 +55,14 @@ impl EncodedRequest {
         link: Link,
     ) -> impl Stream<Item = Result<Bytes, Status>> + Send + 'static {
         let (deadline, limit) = (self.head.deadline(), self.head.max_message_size());
-        let opening = link.clone();
         let replies = async move {
             let body = Body::new(FrameBody::new(self.frame?, None));
-            let response = self.head.send(&opening, body).await?;
+            let response = self.head.send(&link, body).await?;
             responses::replies(response, &self.head).await
         };
         replies
             .try_flatten_stream()
-            .map_err(move |status| link.normalise(limit.name(status, "reply"), deadline))
+            .map_err(move |status| normalise(limit.name(status, "reply"), deadline))
     }
 
     /// Sends the request as a message on the node's stream of its method. Returns the queue in which it waits, and whether that
@@ -97,6 +97,6 @@ impl EncodedRequest {
             responses::reply(head.send(&link, body).await?, &head).await
         };
         let reply = reply.await;
-        reply.map_err(|status| link.normalise(status, head.deadline()))
+        reply.map_err(|status| normalise(status, head.deadline()))
     }
 }

@@ -9,6 +9,7 @@ use crate::connection::{ConnectionOptions, Connector, Endpoint, Link};
 use crate::identity::{Address, NodeAddress, NodeId};
 use crate::node::{Node, Shared};
 use crate::node_info::NodeError;
+use crate::status::never_sent;
 use crate::support::{RuntimeWatch, Tasks};
 use crate::telemetry;
 
@@ -137,7 +138,7 @@ impl Dialer {
             Ok(link) => Ok(self.node(destination, link)),
             Err(status) => {
                 let NodeAddress { id, name, .. } = destination.address;
-                Err(NodeError::new(id, name, status))
+                Err(NodeError::new(id, name, never_sent(&status)))
             }
         }
     }

@@ -14,7 +14,7 @@ use super::withdrawable::withdrawable;
 use crate::call::Deadline;
 use crate::connection::{checked, send};
 use crate::identity::introduce_like;
-use crate::status::check_headers;
+use crate::status::{check_headers, normalise};
 use crate::support::debug_fields;
 
 /// The gRPC channel to a node, for use with any tonic client: `StorageClient::new(node.channel())`. [`Node::channel`]
@@ -72,7 +72,7 @@ impl Service<http::Request<Body>> for NodeChannel {
 
 /// The status of a call whose transport failed.
 fn lost(node: &Node, status: Status) -> Status {
-    node.info().explain(node.normalise(status))
+    node.info().explain(normalise(status, Deadline::none()))
 }
 
 debug_fields!(NodeChannel, |it| (it.node));

@@ -21,7 +21,7 @@ use tonic::Status;
 
 use straggler_tasks::StragglerTasks;
 
-use crate::call::{Deadline, MessageOptions, Transport};
+use crate::call::{MessageOptions, Transport};
 use crate::connection::Link;
 use crate::grpc::MessageStreams;
 use crate::identity::{Address, NodeAddress, NodeId};
@@ -172,11 +172,6 @@ impl Node {
             Transport::Grpc => link.channel(),
         };
         NodeChannel::new(channel, self.clone())
-    }
-
-    /// The status of a request on the node's channel that failed with `status`.
-    pub(crate) fn normalise(&self, status: Status) -> Status {
-        self.inner.link.normalise(status, Deadline::none())
     }
 
     /// How calls travel to the node.

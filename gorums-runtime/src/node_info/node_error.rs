@@ -64,8 +64,8 @@ impl NodeError {
         &self.status
     }
 
-    /// Whether the node may have handled the request, or still does. `false` if it certainly has not: it could not be reached,
-    /// the connection ended before the request was sent, or the node refused to begin with it. Then even a request that must
+    /// Whether the node may have handled the request, or still does. `false` if it certainly has not: the request never left
+    /// this process, or HTTP/2 reported that the node did not process it. Then even a request that must
     /// not be handled twice can be sent again.
     ///
     /// An error that the node itself answered with counts as handled.

@@ -106,7 +106,7 @@ impl Opener {
 
     /// The status of the calls on a stream that broke with `status`.
     pub(super) fn broken(&self, status: Status) -> Status {
-        broken(self.link.normalise(status, Deadline::none()))
+        broken(status::normalise(status, Deadline::none()))
     }
 
     /// Returns a future that is ready when the node retires the connection.

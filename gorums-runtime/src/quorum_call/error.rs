@@ -28,6 +28,8 @@ struct ErrorDetails {
     shortage: Option<Shortage>,
     errors: Vec<NodeError>,
     unanswered: Vec<NodeId>,
+    /// The number of nodes contacted. `None` if it is unknown because the call's task was lost.
+    contacted: Option<usize>,
 }
 
 /// How a quorum call ended without a decision.
@@ -103,7 +105,14 @@ impl QuorumCallError {
             shortage: None,
             errors,
             unanswered: Vec::new(),
+            contacted: None,
         }))
+    }
+
+    /// Records the number of nodes that the call contacted.
+    pub(crate) fn with_contacted(mut self, nodes: usize) -> Self {
+        self.0.contacted = Some(nodes);
+        self
     }
 
     /// Adds what the nodes answered: those that `replied`, with the `replies` that are left, and those that are
@@ -179,9 +188,13 @@ impl QuorumCallError {
             replies,
             errors,
             unanswered,
+            contacted,
             ..
         } = &*self.0;
-        *replies > 0 || !unanswered.is_empty() || errors.iter().any(NodeError::may_be_handled)
+        contacted.is_none_or(|contacted| contacted > errors.len())
+            || *replies > 0
+            || !unanswered.is_empty()
+            || errors.iter().any(NodeError::may_be_handled)
     }
 }
 

@@ -105,10 +105,9 @@ impl<M: Decide<Q>, Q> FutureState<M, Q> {
         let mut span = CallSpan::quorum_call(M::DESCRIPTOR, id, nodes, options);
         match span.in_scope(|| RunningCall::start(call)) {
             Ok(running) => *self = Self::RunningCall(running, span),
-            Err(cause) => {
-                span.end(cause.kind.into());
-                let method = M::DESCRIPTOR.full_name();
-                return Err(QuorumCallError::new(method, cause, 0, Vec::new()));
+            Err(error) => {
+                span.end(error.kind().into());
+                return Err(error);
             }
         }
         Ok(())
@@ -165,7 +164,11 @@ type End<T> = Result<T, Undecided>;
 
 impl<M: Decide<Q>, Q> RunningCall<M, Q> {
     /// Sends the call, unless it is thrifty: then the first poll contacts a quorum.
-    fn start(call: QuorumCall<M, Q>) -> Result<Self, Undecided> {
+    fn start(call: QuorumCall<M, Q>) -> Result<Self, QuorumCallError> {
+        let error = |cause: Undecided, contacted| {
+            QuorumCallError::new(M::DESCRIPTOR.full_name(), cause, 0, Vec::new())
+                .with_contacted(contacted)
+        };
         let QuorumCall { unsent, spec } = call;
         let Unsent {
             configuration,
@@ -178,16 +181,16 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         let cancel_rest = options.cancel_rest;
         let withdrawal = options.withdrawal();
         if configuration.tasks().is_closed() {
-            return Err(QuorumCallErrorKind::Closed.into());
+            return Err(error(QuorumCallErrorKind::Closed.into(), 0));
         }
         if deadline.had_passed(now) {
-            return Err(QuorumCallErrorKind::DeadlineExceeded.into());
+            return Err(error(QuorumCallErrorKind::DeadlineExceeded.into(), 0));
         }
         if options.is_withdrawn() {
-            return Err(QuorumCallErrorKind::Cancelled.into());
+            return Err(error(QuorumCallErrorKind::Cancelled.into(), 0));
         }
         if options.thrifty.is_some() && !M::DESCRIPTOR.is_idempotent() {
-            return Err(QuorumCallErrorKind::NotIdempotent.into());
+            return Err(error(QuorumCallErrorKind::NotIdempotent.into(), 0));
         }
         let size = configuration.size();
         let thrifty = options.thrifty.take();
@@ -199,12 +202,16 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         };
         let mut lost = Vec::new();
         if contacts.is_none() {
-            lost = guard(|| fan_out.contact::<M>(&request, per_node.as_mut(), Contacted::All))?;
+            lost = guard(|| fan_out.contact::<M>(&request, per_node.as_mut(), Contacted::All))
+                .map_err(|panicked| error(panicked.into(), fan_out.contacted()))?;
             replies.skip(lost.len());
             let rest = Outstanding::new(fan_out.len(), &lost);
             if !M::reachable(&spec, &replies, &rest) {
                 fan_out.end(CallOutcome::Incomplete);
-                return Err(QuorumCallErrorKind::Incomplete.into());
+                return Err(error(
+                    QuorumCallErrorKind::Incomplete.into(),
+                    fan_out.contacted(),
+                ));
             }
         }
         let nodes = fan_out.configuration();
@@ -433,7 +440,8 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
                 let method = M::DESCRIPTOR.full_name();
                 let replied = std::mem::take(&mut self.nodes).into_vec();
                 let replies = std::mem::take(&mut self.replies);
-                let error = QuorumCallError::new(method, cause, replies.arrived(), errors);
+                let error = QuorumCallError::new(method, cause, replies.arrived(), errors)
+                    .with_contacted(self.fan_out.contacted());
                 Err(error.with_answers(replied, replies, unanswered))
             }
         }

@@ -138,28 +138,34 @@ pub(crate) enum Fate {
 #[error("{0}")]
 pub(crate) struct Unsent(#[source] pub(crate) h2::Error);
 
-/// A request ended before HTTP/2 took any of it.
+/// Marker for the failure of a request that did not reach a handler.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 struct NeverSent(#[source] Status);
 
-/// The status of a request that was not sent, for the same reason as one that failed with `status`.
+/// Marks `status` as the failure of a request that did not reach a handler.
+///
+/// Only the code that holds the request can know this. An error's cause proves nothing by itself: calls share the errors of
+/// their connection.
 pub(crate) fn never_sent(status: &Status) -> Status {
     let mut unsent = status.clone();
-    unsent.set_source(Arc::new(NeverSent(status.clone())));
+    if may_be_handled(status) {
+        unsent.set_source(Arc::new(NeverSent(status.clone())));
+    }
     unsent
 }
 
-/// Whether the node may have handled the request that failed with `status`.
+/// Returns `true` unless `status` was marked by [`never_sent`].
 pub(crate) fn may_be_handled(status: &Status) -> bool {
-    let fate = status.source().map_or(Fate::Unknown, fate);
-    fate == Fate::Unknown && !could_not_connect(status)
+    !status
+        .source()
+        .is_some_and(|source| source.is::<NeverSent>())
 }
 
 /// Returns what became of the request that failed with `error` before the node answered.
 pub(crate) fn fate(error: &(dyn Error + 'static)) -> Fate {
     for cause in causes(error) {
-        if cause.is::<Unsent>() || cause.is::<NeverSent>() {
+        if cause.is::<Unsent>() {
             return Fate::Unsent;
         }
         if let Some(error) = cause.downcast_ref::<h2::Error>() {
@@ -184,7 +190,10 @@ pub(crate) fn fate(error: &(dyn Error + 'static)) -> Fate {
 /// * `DeadlineExceeded` if its deadline or the timeout of a tonic server has passed;
 /// * `Unavailable` if the connection, or the call's stream on it, was lost, whatever the transport called that;
 /// * otherwise, the status that the server sent.
-pub(super) fn normalise(status: Status, deadline: Deadline) -> Status {
+pub(crate) fn normalise(status: Status, deadline: Deadline) -> Status {
+    if let Some(NeverSent(cause)) = status.source().and_then(|source| source.downcast_ref()) {
+        return never_sent(&normalise(cause.clone(), deadline));
+    }
     let timed_out = find_cause::<TimeoutExpired>(&status).is_some();
     if timed_out || (status.code() == Code::Cancelled && deadline.has_passed()) {
         return Deadline::exceeded();
@@ -214,14 +223,6 @@ pub(super) fn normalise(status: Status, deadline: Deadline) -> Status {
 /// Whether the call failed because no connection could be made for it.
 pub(crate) fn could_not_connect(status: &Status) -> bool {
     find_cause::<ConnectError>(status).is_some()
-}
-
-/// Whether the call failed because its connection was lost or could not be made.
-pub(crate) fn has_lost_connection(status: &Status) -> bool {
-    status
-        .source()
-        .is_some_and(|source| is_of_transport(source) && !resets_stream(source))
-        || could_not_connect(status)
 }
 
 /// Whether the call's connection, or its stream on it, failed. Otherwise a server sent the status.

@@ -44,7 +44,7 @@ pub fn quorum_call_error<M: Method>(
     errors: impl IntoIterator<Item = NodeError>,
 ) -> QuorumCallError {
     let errors = errors.into_iter().collect();
-    QuorumCallError::new(M::DESCRIPTOR.full_name(), kind.into(), replies, errors)
+    QuorumCallError::new(M::DESCRIPTOR.full_name(), kind.into(), replies, errors).with_contacted(0)
 }
 
 /// Creates the error of a quorum call of `M` that got these `replies` and `errors`, and no answer from the nodes of
