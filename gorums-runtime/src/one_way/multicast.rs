@@ -20,7 +20,8 @@ use crate::telemetry::CallSpan;
 /// the wait for room, for connections, and for the replicas.
 ///
 /// If a node stream breaks later, the node may have missed what was sent on it since the last call that it answered. Its
-/// [`last_error`](crate::Node::last_error) then says how many one-way messages that may concern.
+/// [`last_error`](crate::Node::last_error) then says how many one-way messages that may concern. Over plain gRPC, each
+/// request that the node has not answered by its deadline is reported in the same way.
 ///
 /// # Methods that take a stream
 ///

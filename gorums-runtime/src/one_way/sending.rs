@@ -9,7 +9,7 @@ use prost::Message;
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
-use tonic::{Code, Status};
+use tonic::Status;
 use tracing::Instrument;
 
 use crate::call::{Alarm, Deadline, Envelope, HandedOver, Receipt, Transport};
@@ -120,18 +120,22 @@ impl Sending {
     /// Sends a request as a call of its own, in the background, until `deadline` at most.
     fn call(node: Node, request: EncodedRequest, deadline: Deadline) -> Self {
         let (receipt, sent) = Receipt::new();
-        let (called, start) = (node.unkept(), Instant::now());
+        let start = Instant::now();
         let (link, room) = (node.link(), Arc::clone(node.one_way_room()));
         let place = Arc::clone(&room).try_acquire_owned().ok();
         let had_room = place.is_some();
-        let taken = receipt.clone();
+        let mut unconfirmed = UnconfirmedCall {
+            node: node.unkept(),
+            start,
+            receipt: Some(receipt.clone()),
+        };
         let call = async move {
             let _place = match place {
                 Some(place) => Some(place),
                 // The semaphore is never closed.
                 None => room.acquire_owned().await.ok(),
             };
-            request.send::<()>(link, Some(taken)).await
+            request.send::<()>(link, Some(receipt)).await
         };
         let call = async move {
             let outcome = match deadline.instant() {
@@ -140,13 +144,7 @@ impl Sending {
                     .unwrap_or_else(|_| Err(Deadline::exceeded())),
                 None => call.await,
             };
-            if let Err(status) = outcome.map_err(|status| called.info().explain(status)) {
-                let was_not_sent = receipt.sign(Err(status.clone()));
-                // Of a request that was sent, the node may be working on it, or nobody will know whether it did.
-                if was_not_sent || is_refused_or_lost(&status) {
-                    called.fail(start, status);
-                }
-            }
+            unconfirmed.end(outcome);
         };
         let withdraw = node.tasks().start(call.in_current_span());
         Self {
@@ -249,10 +247,30 @@ impl Sending {
     }
 }
 
-/// Whether `status` means that the node refused the request, for example because it does not know the method, or that it may be
-/// lost with its connection.
-fn is_refused_or_lost(status: &Status) -> bool {
-    !matches!(status.code(), Code::Cancelled | Code::DeadlineExceeded)
+/// A one-way call over plain gRPC that the node has not answered. Any other end than a successful answer may be a loss, and
+/// is reported.
+struct UnconfirmedCall {
+    node: Node,
+    start: Instant,
+    /// `None` once the call has ended.
+    receipt: Option<Receipt>,
+}
+
+impl UnconfirmedCall {
+    fn end(&mut self, outcome: Result<(), Status>) {
+        if let (Some(receipt), Err(status)) = (self.receipt.take(), outcome) {
+            receipt.sign(Err(self.node.info().fail(self.start, status)));
+        }
+    }
+}
+
+impl Drop for UnconfirmedCall {
+    fn drop(&mut self) {
+        // Otherwise the caller cancelled the call before it was sent.
+        if self.node.tasks().is_closed() {
+            self.end(Err(self.node.info().ended()));
+        }
+    }
 }
 
 impl Drop for Sending {

@@ -1,3 +1,12 @@
 //! Regression tests of the client's delivery guarantees.
 
 mod may_be_handled;
+mod one_way;
+
+use futures::{FutureExt, StreamExt};
+use gorums_runtime::errors::{NodeError, NodeErrors};
+
+/// Takes the errors that have been reported so far.
+fn reported(errors: &mut NodeErrors) -> Vec<NodeError> {
+    std::iter::from_fn(|| errors.next().now_or_never().flatten()).collect()
+}
