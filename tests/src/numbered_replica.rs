@@ -106,11 +106,16 @@ impl Cluster {
 
     /// The service of replica `number`, to be set up and served elsewhere.
     pub fn service(&self, number: u8) -> ReplicaServer<NumberedService> {
-        NumberedReplicaServer::new(Replica {
+        NumberedReplicaServer::new(self.replica(number))
+    }
+
+    /// Creates the handlers of replica `number`.
+    pub fn replica(&self, number: u8) -> Replica {
+        Replica {
             number,
             gate: self.gate.clone(),
             events: self.send_events.clone(),
-        })
+        }
     }
 
     /// The service on the first `replicas` replicas, whose quorum calls are decided by all of them.

@@ -1,9 +1,10 @@
-//! The streams of messages to one node, one per client-streaming method.
+//! Client streams of one-way messages to one node, one per method and group.
 
-use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::body::Body;
 
@@ -16,25 +17,31 @@ use crate::status::normalise;
 use crate::support::Mutex;
 use crate::wire::{CallNumber, Capacity, Frame, Queue, QueueBody};
 
-/// The streams of messages to one node: one for each method that was called, kept open between its calls.
+/// The number of streams kept open between calls. It stays below the 100 concurrent streams that HTTP/2 recommends that
+/// servers allow, so that a new stream never waits for an idle one.
+const MAX_OPEN_STREAMS: usize = 64;
+
+/// The limit on all streams, including closed ones that the node has not answered yet.
+const MAX_STREAMS: usize = 4096;
+
+/// The message streams to one node. Dropping it closes them; they still send their queued messages.
 #[derive(Debug)]
 pub(crate) struct MessageStreams {
     info: Arc<NodeInfo>,
     link: Link,
-    /// How many messages of one method may wait before an unawaited call drops its own.
+    /// How many messages may wait on one stream before a detached call drops its own.
     capacity: Capacity,
-    /// By the methods' paths.
-    open: Mutex<HashMap<String, Open>>,
+    /// Least recently used first.
+    streams: Mutex<Vec<Arc<MessageStream>>>,
 }
 
-/// An open stream. When its node is dropped, the stream is closed and ends once the waiting messages are sent.
 #[derive(Debug)]
-struct Open(Arc<Queue>);
-
-impl Drop for Open {
-    fn drop(&mut self) {
-        self.0.close();
-    }
+struct MessageStream {
+    head: Arc<RequestHead>,
+    queue: Arc<Queue>,
+    /// The number of messages enqueued. The node confirms them all at once, by its answer.
+    messages: AtomicUsize,
+    ended: CancellationToken,
 }
 
 impl MessageStreams {
@@ -47,80 +54,129 @@ impl MessageStreams {
                 messages: limit,
                 bytes: usize::MAX,
             },
-            open: Mutex::default(),
+            streams: Mutex::default(),
         }
     }
 
-    /// Enqueues `frame` on the stream of the method in `head`. Opens the stream if necessary. Returns its queue, and whether
-    /// fewer messages than the limit were already waiting.
+    /// Enqueues `frame` on the stream of the method and group in `head`. Opens the stream if necessary. Returns its queue, and
+    /// whether the queue had capacity.
     pub(super) fn send(
         &self,
         head: Arc<RequestHead>,
         frame: &Frame,
         number: CallNumber,
         receipt: Receipt,
-    ) -> (Arc<Queue>, bool) {
-        let mut open = self.open.lock();
-        if let Some(Open(queue)) = open.get(head.path().as_str())
-            && let Some(had_room) = queue.push_one_way(frame, number, receipt.clone())
+    ) -> Result<(Arc<Queue>, bool), Status> {
+        let mut streams = self.streams.lock();
+        let mut previous = None;
+        if let Some(index) = streams
+            .iter()
+            .rposition(|stream| stream.head.has_same_handler(&head))
         {
-            return (Arc::clone(queue), had_room);
+            let stream = &streams[index];
+            // Counted first, so that a concurrent failure cannot miss the message.
+            stream.messages.fetch_add(1, Ordering::Relaxed);
+            if let Some(had_room) = stream.queue.push_one_way(frame, number, receipt.clone()) {
+                let queue = Arc::clone(&stream.queue);
+                streams[index..].rotate_left(1);
+                return Ok((queue, had_room));
+            }
+            stream.messages.fetch_sub(1, Ordering::Relaxed);
+            previous = Some(stream.ended.clone());
+        }
+
+        streams.retain(|stream| !stream.ended.is_cancelled());
+        if streams.len() >= MAX_STREAMS {
+            return Err(Status::resource_exhausted(format!(
+                "{MAX_STREAMS} message streams are waiting for the node; call fewer groups at once, or use node streams"
+            )));
+        }
+        if let Some(evicted) = streams.len().checked_sub(MAX_OPEN_STREAMS) {
+            streams[evicted].queue.close();
         }
         let queue = Arc::new(Queue::new(self.capacity));
         queue.push_one_way(frame, number, receipt);
-        open.insert(head.path().to_string(), Open(Arc::clone(&queue)));
-        let stream = MessageStream {
+        let stream = Arc::new(MessageStream {
+            head,
             queue: Arc::clone(&queue),
+            messages: AtomicUsize::new(1),
+            ended: CancellationToken::new(),
+        });
+        streams.push(Arc::clone(&stream));
+        drop(streams);
+        let task = StreamTask {
+            stream,
             info: Arc::clone(&self.info),
+            start: Instant::now(),
         };
-        self.info.tasks.spawn(stream.run(self.link.clone(), head));
-        (queue, true)
+        self.info.tasks.spawn(task.run(self.link.clone(), previous));
+        Ok((queue, true))
     }
 }
 
-/// A stream that is open or being opened. Its queue ends with it, even if the manager closes or the node is removed.
-struct MessageStream {
-    queue: Arc<Queue>,
+impl Drop for MessageStreams {
+    fn drop(&mut self) {
+        for stream in self.streams.get_mut() {
+            stream.queue.close();
+        }
+    }
+}
+
+/// The task that runs one stream. The stream ends with it, even if the manager closes or the node is removed.
+struct StreamTask {
+    stream: Arc<MessageStream>,
     info: Arc<NodeInfo>,
+    start: Instant,
 }
 
-impl MessageStream {
-    /// Opens the stream, sends the queued messages, and reports how the stream ends.
-    async fn run(self, link: Link, head: Arc<RequestHead>) {
-        let start = Instant::now();
-        let status = match self.answer(link, head).await {
-            // The node was dropped, and the stream with it.
-            Ok(()) if self.queue.is_drained() => return,
-            Ok(()) => Status::unavailable("the server ended the stream of messages"),
-            Err(status) => status,
-        };
-        // The client has closed the connection, so how it breaks says nothing about the node.
-        if self.info.is_closed() {
-            return;
+impl StreamTask {
+    /// Sends the queued messages, and reports how the stream ends. To keep the messages in order, it first waits for the end of
+    /// the `previous` stream to the same handler.
+    async fn run(self, link: Link, previous: Option<CancellationToken>) {
+        if let Some(previous) = previous {
+            previous.cancelled().await;
         }
-        // Whoever waits for a message reports that it was not sent.
-        if !self.end(&status) {
-            self.info.fail(start, status);
+        match self.answer(&link).await {
+            Ok(()) if self.stream.queue.is_drained() => self.stream.ended.cancel(),
+            Ok(()) => self.fail(Status::unavailable(
+                "the server ended the stream of messages",
+            )),
+            Err(status) => self.fail(normalise(status, Deadline::none())),
         }
-    }
-
-    /// Takes no more messages, and drops those that wait. Returns whether somebody waits for one of them to be sent.
-    fn end(&self, status: &Status) -> bool {
-        self.queue.close();
-        self.queue.fail(status)
     }
 
     /// Waits for the server's reply, which it sends when it wants no more messages or there are none.
-    async fn answer(&self, link: Link, head: Arc<RequestHead>) -> Result<(), Status> {
-        let body = QueueBody::new(Arc::clone(&self.queue), self.queue.stream());
-        let answer = async { reply(head.send(&link, Body::new(body)).await?, &head).await };
-        let answer = answer.await.map(drop);
-        answer.map_err(|status| normalise(status, Deadline::none()))
+    async fn answer(&self, link: &Link) -> Result<(), Status> {
+        let MessageStream { head, queue, .. } = &*self.stream;
+        let body = QueueBody::new(Arc::clone(queue), queue.stream());
+        let response = head.send(link, Body::new(body)).await?;
+        reply(response, head).await.map(drop)
+    }
+
+    /// Fails the queued messages, and reports those that were sent as possibly lost.
+    fn fail(&self, status: Status) {
+        let Self {
+            stream,
+            info,
+            start,
+        } = self;
+        let status = info.explain(status);
+        stream.queue.close();
+        if stream.queue.was_polled() {
+            info.report_loss(stream.messages.load(Ordering::Relaxed), &status);
+        }
+        // The sender of a queued message reports the failure itself.
+        if !stream.queue.fail(&status) && !info.is_closed() {
+            info.fail(*start, status);
+        }
+        stream.ended.cancel();
     }
 }
 
-impl Drop for MessageStream {
+impl Drop for StreamTask {
     fn drop(&mut self) {
-        self.end(&self.info.ended());
+        if !self.stream.ended.is_cancelled() {
+            self.fail(self.info.ended());
+        }
     }
 }

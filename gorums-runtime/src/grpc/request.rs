@@ -74,7 +74,7 @@ impl EncodedRequest {
         receipt: Receipt,
     ) -> Result<(Arc<Queue>, bool), Status> {
         let frame = Frame::Large(self.frame?);
-        Ok(streams.send(self.head, &frame, number, receipt))
+        streams.send(self.head, &frame, number, receipt)
     }
 
     /// The same, but returns the reply encoded.

@@ -11,7 +11,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Request, Status};
 use tower::ServiceExt;
 
-use crate::call::{Deadline, Envelope, MessageOptions, MessageSize};
+use crate::call::{Deadline, Envelope, GROUP, MessageOptions, MessageSize};
 use crate::connection::{Link, send};
 use crate::status::{check_headers, unavailable};
 
@@ -75,6 +75,11 @@ impl RequestHead {
 
     pub(super) fn path(&self) -> &PathAndQuery {
         &self.path
+    }
+
+    /// Returns whether both requests call the same method of the same group.
+    pub(super) fn has_same_handler(&self, other: &Self) -> bool {
+        self.path == other.path && self.headers.get(GROUP) == other.headers.get(GROUP)
     }
 
     pub(super) fn deadline(&self) -> Deadline {

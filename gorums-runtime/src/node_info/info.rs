@@ -76,7 +76,19 @@ impl NodeInfo {
 
     /// Records and reports that a call that was sent at `sent` failed. Returns the status that its caller gets.
     pub(crate) fn fail(&self, sent: Instant, status: Status) -> Status {
-        let status = bounded(self.explain(status));
+        self.report(sent, self.explain(status))
+    }
+
+    /// Reports that a stream ended with `cause` before the node confirmed this many one-way `messages`.
+    pub(crate) fn report_loss(&self, messages: usize, cause: &Status) {
+        let cause = self.explain(cause.clone());
+        let why = cause.message();
+        let text = format!("up to {messages} one-way messages were lost with their stream: {why}");
+        self.report(Instant::now(), Status::new(cause.code(), text));
+    }
+
+    fn report(&self, sent: Instant, status: Status) -> Status {
+        let status = bounded(status);
         if self.dropped.load(Ordering::SeqCst) {
             return status;
         }

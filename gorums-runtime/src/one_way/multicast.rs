@@ -25,8 +25,9 @@ use crate::telemetry::CallSpan;
 ///
 /// # Methods that take a stream
 ///
-/// All multicasts of such a method go to a node on one stream, in the order of their calls. The first one opens the
-/// stream, which then stays open. Three things follow. Only the metadata of the multicast that opened the stream
+/// Over plain gRPC, all multicasts of such a method to one [group](crate::CallOptions::group) go to a node on one stream, in
+/// the order of their calls. The first one opens the stream, which stays open while it is among the node's 64 most
+/// recently used. Three things follow. Only the metadata of the multicast that opened the stream
 /// reaches the replica. The deadline bounds the time until the transport has taken the request, and the replica does
 /// not learn it. The limit applies to those multicasts of the method that the transport has not taken yet.
 ///

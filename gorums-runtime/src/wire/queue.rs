@@ -161,6 +161,11 @@ impl Queue {
         self.state.lock().withdraw(number);
     }
 
+    /// Returns whether the current stream has asked for messages. Before that, none can have been sent.
+    pub(crate) fn was_polled(&self) -> bool {
+        self.state.lock().opened().is_some()
+    }
+
     /// Whether the queue is closed, and all of its messages were taken.
     pub(crate) fn is_drained(&self) -> bool {
         let state = self.state.lock();
