@@ -269,7 +269,7 @@ impl System {
     pub fn replace_credentials(&self, credentials: Credentials) -> Result<(), SystemError> {
         let tls = self.0.tls.as_ref().ok_or(SystemError::NoTls)?;
         tls.check(&credentials, self.manager(), self.id())?;
-        tls.credentials.replace(credentials)?;
+        tls.replace(credentials)?;
         Ok(())
     }
 

@@ -25,9 +25,15 @@ impl SystemTls {
         credentials.check_client()?;
         credentials.check_server()?;
         Ok(Self {
-            credentials: RotatingCredentials::new(credentials),
+            credentials: RotatingCredentials::new(credentials.require_client_certificates()),
             proof,
         })
+    }
+
+    /// Replaces the credentials of new connections.
+    pub(super) fn replace(&self, credentials: Credentials) -> Result<(), CredentialsError> {
+        self.credentials
+            .replace(credentials.require_client_certificates())
     }
 
     /// How the process connects to other members.

@@ -45,7 +45,7 @@ pub struct CredentialsBuilder {
     #[cfg(any(feature = "tls-native-roots", feature = "tls-webpki-roots"))]
     trusts_public: bool,
     server_name: Option<String>,
-    takes_nameless_clients: bool,
+    allow_anonymous: bool,
 }
 
 /// A certificate and its key, in PEM.
@@ -95,7 +95,7 @@ impl CredentialsBuilder {
     /// Lets clients connect that present no certificate. A certificate that a client does present still has to be valid.
     /// Has no effect on a server without authorities, which asks for none, and on systems.
     pub fn optional_client_certificates(mut self) -> Self {
-        self.takes_nameless_clients = true;
+        self.allow_anonymous = true;
         self
     }
 
@@ -128,14 +128,17 @@ impl CredentialsBuilder {
             Some(roots) => Some(client(roots, own.as_ref(), server_name)?),
             None => None,
         };
-        let server = match &own {
-            Some(own) => Some(server(roots, own, self.takes_nameless_clients)?),
-            None => None,
+        let server = |allow_anonymous| {
+            let config = own
+                .as_ref()
+                .map(|own| server(roots.clone(), own, allow_anonymous));
+            config.transpose()
         };
         Ok(Credentials::new(CredentialsParts {
             certificate,
             client,
-            server,
+            server: server(self.allow_anonymous)?,
+            strict_server: server(false)?,
         }))
     }
 }
@@ -209,7 +212,7 @@ fn connecting(
 fn server(
     roots: Option<Arc<RootCertStore>>,
     own: &Own,
-    takes_nameless_clients: bool,
+    allow_anonymous: bool,
 ) -> Result<Arc<ServerConfig>, CredentialsError> {
     let builder = ServerConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
@@ -217,9 +220,10 @@ fn server(
     let builder = match roots {
         Some(roots) => {
             let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider());
-            let verifier = match takes_nameless_clients {
-                true => verifier.allow_unauthenticated(),
-                false => verifier,
+            let verifier = if allow_anonymous {
+                verifier.allow_unauthenticated()
+            } else {
+                verifier
             };
             builder.with_client_cert_verifier(verifier.build().map_err(unusable)?)
         }

@@ -160,12 +160,16 @@ impl PeerCertificate {
 
     /// Whether `host` is one of the DNS names or IP addresses. A wildcard is not the host that it stands for.
     pub(super) fn has_host(&self, host: &str) -> bool {
+        // A fully qualified name ends with a dot, which certificates omit.
+        fn relative(name: &str) -> &str {
+            name.strip_suffix('.').unwrap_or(name)
+        }
         match host.parse::<IpAddr>() {
             Ok(address) => self.ip_addresses.contains(&address),
             Err(_) => self
                 .dns_names
                 .iter()
-                .any(|name| name.eq_ignore_ascii_case(host)),
+                .any(|name| relative(name).eq_ignore_ascii_case(relative(host))),
         }
     }
 }

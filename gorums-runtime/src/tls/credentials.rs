@@ -30,11 +30,14 @@ use super::error::CredentialsError;
 #[derive(Clone)]
 pub struct Credentials(Arc<CredentialsParts>);
 
+#[derive(Clone)]
 pub(super) struct CredentialsParts {
     pub(super) certificate: Option<PeerCertificate>,
     /// The ends of a connection that the process can be.
     pub(super) client: Option<Client>,
     pub(super) server: Option<Arc<ServerConfig>>,
+    /// Like `server`, but client certificates are never optional.
+    pub(super) strict_server: Option<Arc<ServerConfig>>,
 }
 
 /// How a process with authorities connects to others.
@@ -91,6 +94,13 @@ impl Credentials {
 
     pub(super) fn new(parts: CredentialsParts) -> Self {
         Self(Arc::new(parts))
+    }
+
+    /// Returns these credentials without the effect of `optional_client_certificates`.
+    pub(crate) fn require_client_certificates(self) -> Self {
+        let mut parts = Arc::unwrap_or_clone(self.0);
+        parts.server.clone_from(&parts.strict_server);
+        Self::new(parts)
     }
 
     /// The process's own certificate, if it has one.

@@ -492,3 +492,44 @@ fn credentials_that_cannot_be_used_say_what_is_wrong() {
     let shown = format!("{credentials:?}");
     assert!(!shown.contains("PRIVATE"), "{shown}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_system_requires_client_certificates_even_if_its_credentials_do_not() {
+    on_both(async |transport| {
+        let authority = Authority::new();
+        let optional = authority.presenting(&["gorums://node/1", "a.test"]);
+        let optional = optional
+            .authorities(authority.pem())
+            .optional_client_certificates();
+        let optional = optional.build().expect("valid");
+        let initial = optional.clone();
+        let configure = move |_, builder: SystemBuilder| builder.tls(initial.clone());
+        let systems = testing::systems_with(1, configure, Member::server).await;
+        let systems = systems.expect("it starts");
+        let call = |client: gorums_runtime::CredentialsBuilder| {
+            let client = client.authorities(authority.pem()).server_name("a.test");
+            let manager = systems.client(NodeId::new(100)).transport(transport);
+            read_no_qc(manager.tls(client.build().expect("valid")))
+        };
+        for phase in ["initial credentials", "replaced credentials"] {
+            call(authority.presenting(&["client"])).await.expect(phase);
+            call(Credentials::builder()).await.expect_err(phase);
+            let system = systems.system(NodeId::new(1));
+            system.replace_credentials(optional.clone()).expect("valid");
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_name_with_a_trailing_dot_matches_a_certificate_without_one() {
+    let authority = Authority::new();
+    let member = System::builder(1, [(1, "a.test.:1")]);
+    let (system, _running) = serve(member.tls(authority.credentials(&["a.test"]))).await;
+    let address = address(&system);
+    let client = Manager::builder()
+        .nodes([(1, "a.test.:1")])
+        .resolver(move |_| async move { Ok(vec![address]) })
+        .tls(authority.credentials(&["client"]));
+    read_no_qc(client).await.expect("a reply");
+}
