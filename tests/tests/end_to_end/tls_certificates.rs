@@ -274,3 +274,15 @@ async fn a_server_whose_certificate_is_that_of_an_authority_is_refused_with_the_
     let status = seen.expect_err("it is refused");
     assert!(status.message().contains("CA:TRUE"), "{status}");
 }
+
+#[test]
+fn pem_is_read_with_any_line_separator() {
+    let authority = Authority::new();
+    let (own, key) = authority.issue_pem(&["localhost"]);
+    let expected = CertificateDer::from_pem_slice(own.as_bytes()).expect("valid");
+    for separator in ["\r", "\r\n", " ", "", "\n\n\t", r"\n", r"\r\n"] {
+        let [own, key, ca] = [&own, &key, &authority.pem()].map(|pem| pem.replace('\n', separator));
+        let credentials = Credentials::from_pem(own, key, ca).expect(separator);
+        assert_eq!(credentials.certificate().expect("one").der(), &expected);
+    }
+}
