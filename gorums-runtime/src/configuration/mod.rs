@@ -71,7 +71,7 @@ impl Configuration {
         }))
     }
 
-    /// The configuration's identity.
+    /// Returns a 32-bit hash of the node ids, for logs and traces. Hashes can collide: compare configurations with `==`.
     pub fn id(&self) -> ConfigurationId {
         self.0.id
     }
@@ -172,6 +172,9 @@ impl Configuration {
 
     /// All nodes except those that a call failed on: `configuration.without_failed(&error)`.
     ///
+    /// A majority of the remaining nodes need not be a majority of this configuration. Retry with the original quorums:
+    /// [`quorum_of(&configuration.majority())`](crate::AggregateCall::quorum_of).
+    ///
     /// # Errors
     ///
     /// [`ConfigurationError::Empty`] when none is left.
@@ -193,23 +196,34 @@ impl Configuration {
 
     /// The nodes in the order of their ids.
     pub fn sorted_by_id(&self) -> Self {
-        self.sorted_by(|a, b| a.id().cmp(&b.id()))
+        self.sorted_by_key(Node::id)
     }
 
     /// The nodes from the fastest to the slowest by [`Node::latency`], followed by those without a measurement.
     pub fn sorted_by_latency(&self) -> Self {
-        let latency = |node: &Node| node.latency().unwrap_or(Duration::MAX);
-        self.sorted_by(|a, b| latency(a).cmp(&latency(b)))
+        self.sorted_by_key(|node| node.latency().unwrap_or(Duration::MAX))
     }
 
     /// The nodes that never failed, followed by the others in the order of their [`Node::last_error`], the most recent
     /// one last.
     pub fn sorted_by_error(&self) -> Self {
-        let failed_at = |node: &Node| node.last_error().map(|error| error.at);
-        self.sorted_by(|a, b| failed_at(a).cmp(&failed_at(b)))
+        self.sorted_by_key(|node| node.last_error().map(|error| error.at))
+    }
+
+    /// Returns the nodes in the order of their keys. The sort is stable, and calls `key` at most once per node, so the key
+    /// may be a value that concurrent calls change, such as [`Node::latency`].
+    pub fn sorted_by_key<K: Ord>(&self, key: impl FnMut(&Node) -> K) -> Self {
+        let mut nodes: Vec<Node> = self.nodes().cloned().collect();
+        nodes.sort_by_cached_key(key);
+        Self::of_manager(nodes, self.0.tasks.clone())
     }
 
     /// The nodes in an order of your own. The sort is stable.
+    ///
+    /// # Panics
+    ///
+    /// May panic if `order` is not a total order, as when it compares values that change during the sort. Use
+    /// [`sorted_by_key`](Self::sorted_by_key) for those.
     pub fn sorted_by(&self, order: impl FnMut(&Node, &Node) -> Ordering) -> Self {
         let mut nodes: Vec<Node> = self.nodes().cloned().collect();
         nodes.sort_by(order);
@@ -275,7 +289,10 @@ impl Configuration {
 
 impl PartialEq for Configuration {
     fn eq(&self, other: &Self) -> bool {
+        // The id is a 32-bit hash, so different sets can share one.
         self.id() == other.id()
+            && self.size() == other.size()
+            && self.node_ids().all(|id| other.contains(id))
     }
 }
 

@@ -14,7 +14,7 @@ use tonic::{Code, Status};
 
 async fn configurations(parts: &[&[u8]]) -> Vec<Configuration> {
     let manager = Network::new(Transport::default())
-        .manager(5)
+        .manager(25)
         .connect_lazy()
         .await;
     let manager = manager.expect("a manager");
@@ -224,4 +224,19 @@ async fn calls_go_to_the_nodes_of_combined_configurations() {
         }
     })
     .await;
+}
+
+#[tokio::test]
+async fn configurations_with_colliding_ids_are_not_equal() {
+    let parts = configurations(&[&[1, 7, 18, 21, 23], &[11, 14, 18, 24, 25]]).await;
+    assert_eq!(parts[0].id(), parts[1].id());
+    assert_ne!(parts[0], parts[1]);
+}
+
+#[tokio::test]
+async fn sorting_reads_a_changing_key_once_per_node() {
+    let parts = configurations(&[&[1, 2, 3, 4, 5]]).await;
+    let mut keys = [30, 10, 50, 20, 40].into_iter();
+    let sorted = parts[0].sorted_by_key(|_| keys.next().expect("one call per node"));
+    assert_eq!(ids(&sorted), [2, 4, 1, 5, 3]);
 }
