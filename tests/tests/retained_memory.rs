@@ -9,8 +9,8 @@ use peak_alloc::PeakAlloc;
 use prost::Message;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
-use tests::settle;
 use tests::transfer::Fixture;
+use tests::{on_both, settle};
 use tokio::runtime::Builder;
 use tonic::codegen::http::uri::PathAndQuery;
 
@@ -117,4 +117,23 @@ fn a_stream_does_not_keep_the_memory_of_its_largest_message() {
         let kept = MEMORY.current_usage().saturating_sub(before);
         assert!(kept < LARGE, "{kept} bytes are kept for {CLIENTS} clients");
     });
+}
+
+#[test]
+fn a_large_reply_is_freed_once_it_is_sent() {
+    alone(on_both(async |transport| {
+        const LARGE: u32 = 3_900_000;
+        let cluster = Cluster::start_on(transport, 1);
+        let node = cluster.numbered(1).await.nodes().next().expect("a node");
+        node.call(request(0)).await.expect("a reply");
+        let before = MEMORY.current_usage();
+        let large = Request {
+            size: LARGE,
+            ..request(1)
+        };
+        node.call(large).await.expect("a reply");
+        settle().await;
+        let kept = MEMORY.current_usage().saturating_sub(before);
+        assert!(kept < LARGE as usize / 4, "{kept} bytes are kept");
+    }));
 }

@@ -53,6 +53,10 @@ pub(crate) fn next_piece(rest: &mut Bytes, most: usize) -> Bytes {
     };
     let piece = Bytes::copy_from_slice(&rest[..len]);
     rest.advance(len);
+    if rest.is_empty() {
+        // An exhausted `Bytes` still owns its buffer.
+        *rest = Bytes::new();
+    }
     piece
 }
 
