@@ -196,6 +196,8 @@ async fn a_decided_call_is_a_span_with_an_event_for_each_reply() {
             ("otel.name", "register.Register/Read"),
             ("otel.kind", "client"),
             ("rpc.system.name", "grpc"),
+            ("rpc.system", "grpc"),
+            ("rpc.service", "register.Register"),
             ("rpc.method", "register.Register/Read"),
             ("gorums.configuration.id", &configuration.id().to_string()),
             ("gorums.nodes", "2"),
@@ -386,6 +388,8 @@ async fn a_handler_is_a_span_that_names_its_caller_and_contains_the_calls_that_i
             ("otel.name", "register.Register/Read"),
             ("otel.kind", "server"),
             ("rpc.system.name", "grpc"),
+            ("rpc.system", "grpc"),
+            ("rpc.service", "register.Register"),
             ("rpc.method", "register.Register/Read"),
             ("gorums.peer.id", "1"),
         ]);
@@ -720,4 +724,29 @@ async fn a_member_tells_once_of_each_peer_that_is_lost_or_back() {
     systems.kill(NodeId::new(2));
     tokio::time::sleep(Duration::from_secs(60)).await;
     assert_eq!(peers(), [event("peer_lost", "2")]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn accept_failures_and_the_connection_limit_warn_once_a_minute() {
+    let (told, _guard) = Told::listen();
+    // Failures and connections alternate, each every 8 s, for 80 s.
+    let incoming = futures::stream::iter(0..20).then(|n| async move {
+        tokio::time::sleep(Duration::from_secs(4)).await;
+        if n % 2 == 0 {
+            Err(std::io::Error::other("too many open files"))
+        } else {
+            Ok(tokio::io::duplex(1).0)
+        }
+    });
+    let server = Server::new(numbered_replica::Cluster::start(0).router(1)).max_connections(0);
+    let served = server.serve_connections(incoming, std::future::pending());
+    served.await.expect("it serves");
+    for name in ["accept_failed", "connection_limit_reached"] {
+        let events = told.events().into_iter();
+        let warnings = events.filter(|event| event.name == name && event.level == Level::WARN);
+        let counts: Vec<_> = warnings
+            .map(|event| event.fields["count"].clone())
+            .collect();
+        assert_eq!(counts, ["1", "8"], "{name}");
+    }
 }

@@ -16,8 +16,7 @@ use tonic::transport::server::Connected;
 #[cfg(feature = "_tls-any")]
 use crate::support::Wrapped;
 use crate::support::{BoxedConnection, Connection};
-#[cfg(feature = "_tls-any")]
-use crate::telemetry;
+use crate::telemetry::{self, Throttle};
 #[cfg(feature = "_tls-any")]
 use crate::tls::{Accepted, RotatingCredentials};
 
@@ -85,37 +84,63 @@ impl AcceptedConnection {
 /// Why no connection was accepted.
 pub(super) type AcceptError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Accepts the connections of `incoming`, at most `most` at once. Closes further ones.
+/// Accepts the connections of `incoming`, at most `max` at once. Closes further ones.
 ///
-/// Waits after a failure that would recur at once, such as a lack of file descriptors.
+/// Backs off after a failure that would recur at once, such as a lack of file descriptors.
 pub(super) fn accepting<C>(
     incoming: impl Stream<Item = Result<C, AcceptError>> + Unpin,
-    most: usize,
+    max: usize,
 ) -> impl Stream<Item = Result<(C, OwnedSemaphorePermit), AcceptError>> {
-    let places = Arc::new(Semaphore::new(most.min(Semaphore::MAX_PERMITS)));
-    let begun = (incoming, false, FIRST_DELAY);
-    unfold(begun, move |(mut incoming, must_wait, mut delay)| {
-        let places = Arc::clone(&places);
-        async move {
-            if must_wait {
-                sleep(delay).await;
-                delay = (2 * delay).min(LONGEST_DELAY);
-            }
-            loop {
-                let connection = match incoming.next().await? {
-                    Ok(connection) => connection,
-                    Err(error) => {
-                        let must_wait = !is_of_one_connection(&*error);
-                        return Some((Err(error), (incoming, must_wait, delay)));
+    let permits = Arc::new(Semaphore::new(max.min(Semaphore::MAX_PERMITS)));
+    unfold(
+        (incoming, AcceptState::default()),
+        move |(mut incoming, mut state)| {
+            let permits = Arc::clone(&permits);
+            async move {
+                if let Some(delay) = state.backoff {
+                    sleep(delay).await;
+                }
+                loop {
+                    let connection = match incoming.next().await? {
+                        Ok(connection) => connection,
+                        Err(error) => {
+                            state.record_failure(&*error);
+                            return Some((Err(error), (incoming, state)));
+                        }
+                    };
+                    state.backoff = None;
+                    if let Ok(permit) = Arc::clone(&permits).try_acquire_owned() {
+                        return Some((Ok((connection, permit)), (incoming, state)));
                     }
-                };
-                delay = FIRST_DELAY;
-                if let Ok(place) = Arc::clone(&places).try_acquire_owned() {
-                    return Some((Ok((connection, place)), (incoming, false, delay)));
+                    if let Some(count) = state.rejections.record() {
+                        telemetry::connection_limit_reached(max, count);
+                    }
                 }
             }
+        },
+    )
+}
+
+#[derive(Default)]
+struct AcceptState {
+    /// The wait before the next attempt.
+    backoff: Option<Duration>,
+    failures: Throttle,
+    rejections: Throttle,
+}
+
+impl AcceptState {
+    fn record_failure(&mut self, error: &(dyn std::error::Error + 'static)) {
+        if is_of_one_connection(error) {
+            self.backoff = None;
+            return;
         }
-    })
+        let delay = self.backoff.map_or(FIRST_DELAY, |delay| 2 * delay);
+        self.backoff = Some(delay.min(LONGEST_DELAY));
+        if let Some(count) = self.failures.record() {
+            telemetry::accept_failed(error, count);
+        }
+    }
 }
 
 /// Returns whether `error` concerns one connection only, so that the next one may well succeed.

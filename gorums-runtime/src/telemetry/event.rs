@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
 use tonic::Status;
 use tracing::Level;
 
@@ -167,6 +168,52 @@ pub(crate) fn claim_refused(claimed: NodeId, why: &str, address: Option<SocketAd
         },
         "node_id_refused"
     );
+}
+
+/// Emits the event that a server failed `count` times to accept a connection.
+pub(crate) fn accept_failed(error: &dyn std::error::Error, count: u64) {
+    tracing::warn!(
+        target: TARGET,
+        {
+            error = %error,
+            count,
+            hint = "if file descriptors ran out, raise their limit or set Server::max_connections below it",
+        },
+        "accept_failed"
+    );
+}
+
+/// Emits the event that a server closed `count` connections beyond its `limit`.
+pub(crate) fn connection_limit_reached(limit: usize, count: u64) {
+    tracing::warn!(
+        target: TARGET,
+        { limit, count, hint = "raise Server::max_connections, or look for a client that leaks connections" },
+        "connection_limit_reached"
+    );
+}
+
+/// A rate limit for a warning that peers can trigger at will.
+#[derive(Debug, Default)]
+pub(crate) struct Throttle {
+    last_warning: Option<Instant>,
+    unreported: u64,
+}
+
+impl Throttle {
+    const INTERVAL: Duration = Duration::from_secs(60);
+
+    /// Records an occurrence. If a warning is due, returns the number of occurrences since the last one.
+    pub(crate) fn record(&mut self) -> Option<u64> {
+        self.unreported += 1;
+        if self
+            .last_warning
+            .is_some_and(|at| at.elapsed() < Self::INTERVAL)
+        {
+            return None;
+        }
+        self.last_warning = Some(Instant::now());
+        Some(std::mem::take(&mut self.unreported))
+    }
 }
 
 /// The time as events have it, as a number.

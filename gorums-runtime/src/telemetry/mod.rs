@@ -22,6 +22,7 @@
 //! | `otel.name` | all | the method and its service, such as `register.Register/Read` |
 //! | `otel.kind` | all | `client`, or `server` for handlers |
 //! | `rpc.system.name` | all | `grpc` |
+//! | `rpc.system`, `rpc.service` | all | `grpc`, and the service, such as `register.Register`: names from older OpenTelemetry conventions |
 //! | `rpc.method` | all | the same as `otel.name` |
 //! | `gorums.configuration.id` | calls to several nodes | the configuration's id |
 //! | `gorums.nodes` | calls to several nodes | the number of the configuration's nodes |
@@ -83,6 +84,11 @@
 //! waiting. Other calls on its thread stood still meanwhile, and those that wait behind it on its node stream. If such a
 //! stream handles several methods at once, the first time may pass unreported.
 //!
+//! A server emits `accept_failed` if it cannot accept connections, usually for lack of file descriptors, and
+//! `connection_limit_reached` if it closes one because of [`max_connections`](crate::Server::max_connections). Each has the
+//! level `WARN` and appears at most once a minute, with a `hint`, the `error` or the `limit`, and the `count` of occurrences
+//! since the last such event.
+//!
 //! | field | value |
 //! |---|---|
 //! | `rpc.method` | of a handler that keeps its turn, or blocks its thread: its service and method |
@@ -103,8 +109,9 @@ mod span;
 #[cfg(feature = "_tls-any")]
 pub(crate) use event::claim_refused;
 pub(crate) use event::{
-    blocked, claimed_again, failed, handler_panicked, handshake_failed, kept_turn, micros,
-    peer_connected, peer_lost, replied, shows_replies, unresolved,
+    Throttle, accept_failed, blocked, claimed_again, connection_limit_reached, failed,
+    handler_panicked, handshake_failed, kept_turn, micros, peer_connected, peer_lost, replied,
+    shows_replies, unresolved,
 };
 pub(crate) use span::{CallSpan, handler_failed, handler_span};
 
