@@ -9,9 +9,10 @@ use super::client_interceptor::ClientInterceptors;
 use super::message_size::{MessageSize, Side};
 use super::reply_limit::ReplyLimit;
 use crate::metrics::ClientMeter;
+use crate::support::{debug_fields, metadata_keys};
 
 /// What the messages to and from the nodes of one manager have in common.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct MessageOptions {
     /// The metadata of every call.
     pub(crate) metadata: HeaderMap,
@@ -50,3 +51,14 @@ impl MessageOptions {
         }
     }
 }
+
+debug_fields!(MessageOptions, |it| {
+    metadata_keys: metadata_keys(&it.metadata),
+    max_header_size: it.max_header_size,
+    max_message_size: it.max_message_size,
+    reply_limit: it.reply_limit,
+    stream_keep_alive: it.stream_keep_alive,
+    send_compressed: it.send_compressed,
+    accept_compressed: it.accept_compressed,
+    interceptors: it.interceptors,
+});

@@ -9,6 +9,7 @@ use tonic::metadata::MetadataMap;
 use super::client_interceptor::{ClientInterceptor, ClientInterceptors};
 use super::deadline::Deadline;
 use super::served::{self, Served, Withdrawal};
+use crate::support::{debug_fields, metadata_keys};
 use crate::thrifty::Thrifty;
 
 /// The metadata by which a call names its group.
@@ -35,7 +36,7 @@ pub(crate) const GROUP: &str = "gorums-group";
 /// assert_eq!(options.timeout_if_set(), Some(Duration::from_millis(50)));
 /// assert!(options.cancels_rest());
 /// ```
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 #[must_use = "options do nothing until a call has them"]
 pub struct CallOptions {
     pub(crate) timeout: Option<Duration>,
@@ -48,6 +49,15 @@ pub struct CallOptions {
     /// How the call goes to some of the nodes first. Only for methods that allow it.
     pub(crate) thrifty: Option<Thrifty>,
 }
+
+debug_fields!(CallOptions, |it| {
+    timeout: it.timeout,
+    metadata_keys: it.metadata_if_set().map(|metadata| metadata_keys(metadata.as_ref())),
+    cancel_rest: it.cancel_rest,
+    is_independent: it.is_independent,
+    interceptors: it.interceptors,
+    thrifty: it.thrifty,
+});
 
 impl CallOptions {
     /// No deadline, no metadata, nested in the call that a handler serves, and a decided call goes on at the nodes that

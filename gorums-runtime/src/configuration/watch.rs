@@ -11,6 +11,7 @@ use tokio_util::sync::WaitForCancellationFutureOwned;
 
 use super::Configuration;
 use super::error::ConfigurationError;
+use crate::support::MAX_TIMER;
 
 /// The configurations that a function derives from another one over time: a stream that ends when the manager closes.
 /// [`Configuration::watch`] creates it.
@@ -38,7 +39,7 @@ type Derived = Result<Configuration, ConfigurationError>;
 
 impl<F: FnMut(&Configuration) -> Derived> ConfigurationWatch<F> {
     pub(crate) fn new(configuration: Configuration, every: Duration, derive: F) -> Self {
-        let mut ticks = interval(every);
+        let mut ticks = interval(every.min(MAX_TIMER));
         // Ticks that were missed would only repeat the result.
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Self {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::support::MAX_TIMER;
+
 /// The wait before the next attempt to connect to a node after failed ones.
 ///
 /// After the first failure in a row, the next attempt waits for `initial`. The wait doubles with each further failure,
@@ -47,7 +49,7 @@ impl Backoff {
     pub(crate) fn delay(&self, failures: u32) -> Duration {
         let doublings = 2u32.saturating_pow(failures.saturating_sub(1));
         let delay = self.initial.saturating_mul(doublings).min(self.max);
-        delay.mul_f64(0.5 + fastrand::f64() / 2.0)
+        delay.min(MAX_TIMER).mul_f64(0.5 + fastrand::f64() / 2.0)
     }
 }
 
@@ -86,6 +88,6 @@ mod tests {
         assert_eq!(backoff.initial(), Duration::from_millis(1));
         assert_eq!(backoff.max(), backoff.initial());
         let longest = Backoff::new(Duration::MAX, Duration::MAX);
-        assert!(longest.delay(1) <= Duration::MAX);
+        assert!(longest.delay(1) <= MAX_TIMER);
     }
 }

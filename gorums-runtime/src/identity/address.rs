@@ -1,7 +1,7 @@
 //! Where a node is.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv6Addr, SocketAddr};
 #[cfg(unix)]
 use std::path::Path;
 #[cfg(unix)]
@@ -34,40 +34,80 @@ impl Address {
     ///
     /// If it is something else, with what is wrong with it.
     pub(crate) fn parse(text: &str) -> io::Result<Self> {
-        let wrong = |why: &str| Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+        let text = Self::trim(text);
         #[cfg(unix)]
-        if let Some(path) = text.strip_prefix(UNIX) {
-            return match path {
-                "" => wrong("it has no path"),
-                path if path.starts_with("//") => wrong("it has a scheme; write unix:PATH"),
-                path => Ok(Self::Unix(Path::new(path).into())),
-            };
+        if let Some(path) = Self::unix_path(text)? {
+            if path.starts_with("//") {
+                return invalid("it has a scheme; write unix:PATH");
+            }
+            return Ok(Self::Unix(Path::new(path).into()));
         }
-        if text.contains("://") {
-            return wrong("it has a scheme, which addresses do not have here");
+        let (host, port) = Self::split(text)?;
+        if port == 0 {
+            return invalid("port 0 is not a port to connect to");
         }
-        let (host, port) = match text.rsplit_once(':') {
-            Some((host, port)) => (host, port),
-            None => return wrong("it has no port"),
-        };
-        let port = match port.parse() {
-            Ok(0) => return wrong("port 0 is not a port to connect to"),
-            Ok(port) => port,
-            Err(_) => return wrong("its port is not a number from 1 to 65535"),
-        };
         if let Ok(socket) = text.parse() {
             return Ok(Self::Socket(socket));
         }
         if host.is_empty() {
-            return wrong("it has no host");
+            return invalid("it has no host");
         }
         if host.contains(':') && !host.starts_with('[') {
-            return wrong("an IPv6 address needs brackets, as in [::1]:80");
+            let is_ipv6 = |text: &str| {
+                let ip = text.split_once('%').map_or(text, |(ip, _zone)| ip);
+                ip.parse::<Ipv6Addr>().is_ok()
+            };
+            return invalid(if is_ipv6(host) || is_ipv6(text) {
+                "an IPv6 address needs brackets, as in [::1]:80"
+            } else {
+                "it has more than one colon"
+            });
         }
         // Zones are names of interfaces, whose case matters.
         let zone = text.find('%').unwrap_or(text.len());
         let name = text[..zone].to_ascii_lowercase() + &text[zone..];
         Ok(Self::Name { name, port })
+    }
+
+    /// Removes surrounding whitespace and byte-order marks, which files and copied text often have.
+    pub(crate) fn trim(text: &str) -> &str {
+        text.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}')
+    }
+
+    /// Returns the path of `unix:PATH`, or `None` for another kind of address.
+    #[cfg(unix)]
+    pub(crate) fn unix_path(text: &str) -> io::Result<Option<&str>> {
+        match text.strip_prefix(UNIX) {
+            Some("") => invalid("it has no path"),
+            path => Ok(path),
+        }
+    }
+
+    /// Splits `host:port`, with the checks that apply to both listening and connecting.
+    pub(crate) fn split(text: &str) -> io::Result<(&str, u16)> {
+        let is_separator = |c: char| c.is_whitespace() || ",;|".contains(c);
+        let items = text.split(is_separator).filter(|item| item.contains(':'));
+        if items.count() > 1 {
+            return invalid("it is a list of addresses, which must be given one by one");
+        }
+        if let Some((id, _)) = text.split_once('=')
+            && id.trim().parse::<u64>().is_ok()
+        {
+            return invalid("it starts with a node id and `=`, which are not part of an address");
+        }
+        if text.contains("://") {
+            return invalid("it has a scheme, which addresses do not have here");
+        }
+        let Some((host, port)) = text.rsplit_once(':').filter(|_| !text.ends_with(']')) else {
+            return invalid("it has no port");
+        };
+        if port.contains(is_separator) || host.trim_matches(is_separator) != host {
+            return invalid("it has a stray space or list separator");
+        }
+        match port.parse() {
+            Ok(port) => Ok((host, port)),
+            Err(_) => invalid("its port is not a number from 1 to 65535"),
+        }
     }
 
     /// The port. A Unix socket has none.
@@ -79,6 +119,10 @@ impl Address {
             Self::Unix(_) => None,
         }
     }
+}
+
+fn invalid<T>(why: &str) -> io::Result<T> {
+    Err(io::Error::new(io::ErrorKind::InvalidInput, why))
 }
 
 #[cfg(test)]
@@ -136,6 +180,7 @@ mod tests {
             ("localhost:0", "port 0"),
             ("[::1]:0", "port 0"),
             ("::1:80", "needs brackets, as in [::1]:80"),
+            ("1:localhost:80", "more than one colon"),
             ("http://localhost:80", "scheme"),
             ("dns:///localhost:80", "scheme"),
         ] {

@@ -111,7 +111,13 @@ impl fmt::Debug for Faults {
         let state = self.0.lock();
         f.debug_struct("Faults")
             .field("delay", &state.delay)
-            .field("failure", &state.failure)
+            .field(
+                "failure",
+                &state
+                    .failure
+                    .as_ref()
+                    .map(|(share, status)| (share, status.code())),
+            )
             .finish_non_exhaustive()
     }
 }

@@ -10,7 +10,7 @@ use crate::identity::{Address, NodeAddress, NodeId, NodeSpec};
 pub(super) fn node_address(id: NodeId, address: &str) -> Result<NodeAddress, ManagerError> {
     let address = NodeAddress {
         id,
-        name: Arc::from(address),
+        name: Arc::from(Address::trim(address)),
         address: parse(address)?,
     };
     match id.get() {

@@ -112,6 +112,7 @@ impl Dialer {
         address: &str,
         may_be_down: bool,
     ) -> Result<NodeId, ManagerError> {
+        let address = Address::trim(address);
         let parsed = parse(address)?;
         #[cfg(unix)]
         if let Address::Unix(_) = parsed {

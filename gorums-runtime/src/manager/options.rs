@@ -12,7 +12,7 @@ use super::builder::ManagerBuilder;
 use crate::call::{ClientInterceptor, MessageOptions, MessageSize, ReplyLimit, Side};
 use crate::connection::{Adjustment, Backoff, Connector, KeepAlive, Resolver};
 use crate::identity::NodeSpec;
-use crate::support::Connection;
+use crate::support::{Connection, timer_or};
 #[cfg(feature = "_tls-any")]
 use crate::tls::{Dialled, Proves, RotatingCredentials};
 
@@ -23,9 +23,9 @@ impl ManagerBuilder {
 
     /// Bounds each attempt to connect to a node, in which its name is resolved, all of its IP addresses are tried, and
     /// the TLS handshake is made. [`connect`](Self::connect) then waits as long for the first answer of the node. The
-    /// default is [`DEFAULT_CONNECT_TIMEOUT`](Self::DEFAULT_CONNECT_TIMEOUT).
+    /// default, which zero selects, is [`DEFAULT_CONNECT_TIMEOUT`](Self::DEFAULT_CONNECT_TIMEOUT).
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
-        self.connection.connect_timeout = timeout;
+        self.connection.connect_timeout = timer_or(timeout, Self::DEFAULT_CONNECT_TIMEOUT);
         self
     }
 
@@ -80,7 +80,7 @@ impl ManagerBuilder {
 
     /// Sends an HTTP/2 ping to a node from which nothing has arrived for `interval`, even if no call is in flight. If
     /// nothing arrives for `timeout` after that, the connection is closed, and calls in flight fail with `Unavailable`.
-    /// Both are at least a millisecond.
+    /// Zero selects a server's defaults: 10 s for `interval`, and 5 s for `timeout`.
     ///
     /// By default there are no pings. Node streams to servers of this crate do without them; see
     /// [`stream_keep_alive`](Self::stream_keep_alive). With [`Transport::Grpc`](crate::Transport::Grpc), and with node
@@ -97,10 +97,9 @@ impl ManagerBuilder {
     ///
     /// Pings are off by default because a plain gRPC client does not know what its servers allow.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
-        let shortest = Duration::from_millis(1);
         self.connection.keep_alive = Some(KeepAlive {
-            interval: interval.max(shortest),
-            timeout: timeout.max(shortest),
+            interval: timer_or(interval, Duration::from_secs(10)),
+            timeout: timer_or(timeout, Duration::from_secs(5)),
         });
         self
     }

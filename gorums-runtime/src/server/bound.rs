@@ -1,13 +1,12 @@
 //! Servers that have an address: bound, and running in the background.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 
-use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::accepting::Incoming;
 use super::error::ServerError;
+use super::listener::Listener;
 use super::server::Server;
 
 /// A server that listens on an address but does not serve yet. [`Server::bind`] creates it.
@@ -15,22 +14,28 @@ use super::server::Server;
 #[must_use = "a server does nothing until it serves"]
 pub struct BoundServer {
     server: Server,
-    listener: TcpListener,
-    address: SocketAddr,
+    listener: Listener,
+    listen_address: String,
 }
 
 impl BoundServer {
-    pub(super) fn new(server: Server, listener: TcpListener, address: SocketAddr) -> Self {
+    pub(super) fn new(server: Server, listener: Listener) -> Self {
         Self {
             server,
+            listen_address: listener.address(),
             listener,
-            address,
         }
     }
 
-    /// The address that the server listens on.
+    /// Returns the IP address and port that the server listens on, or `0.0.0.0:0` for a Unix socket.
     pub fn address(&self) -> SocketAddr {
-        self.address
+        let address = self.listener.socket_address();
+        address.unwrap_or((Ipv4Addr::UNSPECIFIED, 0).into())
+    }
+
+    /// Returns the address that the server listens on, as `ip:port` or `unix:PATH`.
+    pub fn listen_address(&self) -> &str {
+        &self.listen_address
     }
 
     /// Serves while the returned future is polled.
@@ -61,7 +66,7 @@ impl BoundServer {
         self,
         stop: impl Future<Output = ()> + Send,
     ) -> Result<(), ServerError> {
-        let incoming = Incoming::Tcp(self.listener);
+        let incoming = self.listener.into_incoming();
         self.server.run_accepting(incoming, stop).await
     }
 
@@ -71,11 +76,11 @@ impl BoundServer {
     ///
     /// Outside a tokio runtime.
     pub fn start(self) -> RunningServer {
-        let address = self.address;
         let stop = CancellationToken::new();
         let stopped = stop.clone().cancelled_owned();
         RunningServer {
-            address,
+            address: self.address(),
+            listen_address: self.listen_address.clone(),
             task: tokio::spawn(self.serve_until(stopped)),
             stop: stop.drop_guard(),
         }
@@ -89,14 +94,20 @@ impl BoundServer {
 #[must_use = "dropping a running server shuts it down"]
 pub struct RunningServer {
     address: SocketAddr,
+    listen_address: String,
     task: JoinHandle<Result<(), ServerError>>,
     stop: DropGuard,
 }
 
 impl RunningServer {
-    /// The address that the server listens on.
+    /// Returns the IP address and port that the server listens on, or `0.0.0.0:0` for a Unix socket.
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Returns the address that the server listens on, as `ip:port` or `unix:PATH`.
+    pub fn listen_address(&self) -> &str {
+        &self.listen_address
     }
 
     /// Shuts the server down and waits until it has ended: see [`BoundServer::serve_until`].

@@ -11,6 +11,7 @@ pub(crate) mod error;
 pub(crate) mod handler;
 #[cfg(feature = "health")]
 mod health;
+pub(crate) mod listener;
 mod node_stream;
 mod recommended;
 pub(crate) mod replica_server;

@@ -3,20 +3,21 @@
 use std::time::Duration;
 
 use tokio::io::DuplexStream;
-use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
 use super::bound::BoundServer;
 use super::error::ServerError;
 #[cfg(feature = "health")]
 use super::health::Health;
-use super::recommended::recommended_server;
+use super::listener::Listener;
+use super::recommended::{PING_INTERVAL, PING_TIMEOUT, recommended_server};
 use super::replica_server::{ReplicaServer, ServiceName};
 use super::router::Router;
 use super::servable::Servable;
 use super::services::Standard;
 use crate::clients::Clients;
 use crate::server::handler::ServerInterceptor;
+use crate::support::timer_or;
 #[cfg(feature = "_tls-any")]
 use crate::tls::RotatingCredentials;
 
@@ -126,12 +127,12 @@ impl Server {
     }
 
     /// Pings each connection that has been silent for `interval`, and closes it if the answer takes longer than
-    /// `timeout`. The server thus notices clients that have died. The defaults are 10 s and 5 s.
+    /// `timeout`. The server thus notices clients that have died. The defaults, which zero selects, are 10 s and 5 s.
     pub fn keep_alive(self, interval: Duration, timeout: Duration) -> Self {
         self.configure(|server| {
             server
-                .http2_keepalive_interval(Some(interval))
-                .http2_keepalive_timeout(Some(timeout))
+                .http2_keepalive_interval(Some(timer_or(interval, PING_INTERVAL)))
+                .http2_keepalive_timeout(Some(timer_or(timeout, PING_TIMEOUT)))
         })
     }
 
@@ -142,14 +143,14 @@ impl Server {
     }
 
     /// Sets how long a client may take for the TLS and HTTP/2 handshakes after the server has accepted its connection.
-    /// A connection that takes longer is closed. The default is 10 s.
+    /// A connection that takes longer is closed. The default, which zero selects, is 10 s.
     pub fn handshake_timeout(mut self, timeout: Duration) -> Self {
-        self.handshake_timeout = timeout;
+        self.handshake_timeout = timer_or(timeout, Self::DEFAULT_HANDSHAKE_TIMEOUT);
         self
     }
 
-    /// Limits the connections that the server has open at once. It accepts and immediately closes further ones. There
-    /// is no limit by default; choose one below the process's limit on file descriptors.
+    /// Limits the connections that the server has open at once. It accepts and immediately closes further ones, and logs a
+    /// warning. There is no limit by default; choose one below the process's limit on file descriptors.
     pub fn max_connections(mut self, connections: usize) -> Self {
         self.max_connections = connections;
         self
@@ -205,26 +206,22 @@ impl Server {
         self
     }
 
-    /// Listens on `address` (`host:port`; port 0 takes a free one). From then on, clients that connect wait until the returned
-    /// server serves.
+    /// Listens on `address`: `host:port`, where port 0 takes a free one, or on Unix `unix:PATH`. From then on, clients that
+    /// connect wait until the returned server serves.
+    ///
+    /// A stale socket at `PATH` is replaced. Any other file there is an error.
     ///
     /// # Errors
     ///
     /// If the address is not valid or already in use.
     pub async fn bind(self, address: impl Into<String>) -> Result<BoundServer, ServerError> {
-        let address = address.into();
-        let bound = async {
-            let listener = TcpListener::bind(address.as_str()).await?;
-            let local = listener.local_addr()?;
-            Ok((listener, local))
-        };
-        match bound.await {
-            Ok((listener, local)) => Ok(BoundServer::new(self, listener, local)),
-            Err(source) => Err(ServerError::Bind { address, source }),
-        }
+        Ok(BoundServer::new(
+            self,
+            Listener::bind(address.into()).await?,
+        ))
     }
 
-    /// Serves on `address` (`host:port`) while the returned future is polled.
+    /// Serves on `address` (see [`bind`](Self::bind)) while the returned future is polled.
     ///
     /// # Errors
     ///

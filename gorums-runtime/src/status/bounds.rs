@@ -25,7 +25,11 @@ const SENT: usize = 7 * 1024;
 /// the client keeps them: as a node's last error, in the errors of calls, and in events.
 ///
 /// A status that is changed loses its source, which may be as large.
-pub(crate) fn bounded(status: Status) -> Status {
+pub(crate) fn bounded(mut status: Status) -> Status {
+    // A status prints its metadata, except for sensitive values.
+    for value in status.metadata_mut().as_mut().values_mut() {
+        value.set_sensitive(true);
+    }
     let is_short = status.message().len() <= MESSAGE
         && status.details().len() <= DETAILS
         && metadata_size(&status) <= DETAILS;

@@ -22,3 +22,8 @@ macro_rules! debug_fields {
 }
 
 pub(crate) use debug_fields;
+
+/// Returns the part of metadata that `Debug` may show: its keys. Values may be secrets.
+pub(crate) fn metadata_keys(metadata: &http::HeaderMap) -> Vec<&http::HeaderName> {
+    metadata.keys().collect()
+}

@@ -5,6 +5,7 @@
 
 mod connection;
 mod debug_fields;
+mod duration;
 mod frames;
 mod guard;
 mod keep;
@@ -16,7 +17,8 @@ mod turns;
 
 pub use connection::Connection;
 pub(crate) use connection::{BoxedConnection, InProcess, Wrapped, Wrapper};
-pub(crate) use debug_fields::debug_fields;
+pub(crate) use debug_fields::{debug_fields, metadata_keys};
+pub(crate) use duration::{MAX_TIMER, timer_or};
 pub(crate) use frames::Frames;
 pub(crate) use guard::{Panicked, guard, guarded};
 pub(crate) use keep::{Keep, RuntimeWatch};

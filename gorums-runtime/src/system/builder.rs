@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use futures::{Stream, StreamExt};
 use tokio::io::DuplexStream;
-use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
 use super::error::SystemError;
@@ -20,8 +19,8 @@ use crate::identity::{Introduction, NodeId};
 use crate::manager::{Manager, ManagerBuilder};
 use crate::node_stream::ReverseService;
 use crate::server::accepting::Incoming;
-use crate::server::error::ServerError;
 use crate::server::handler::Members;
+use crate::server::listener::Listener;
 use crate::support::{BoxedConnection, Connection, Mutex};
 #[cfg(feature = "_tls-any")]
 use crate::tls::{Credentials, PeerCertificate, Proof};
@@ -159,19 +158,9 @@ impl SystemBuilder {
             .clone()
             .or(own)
             .ok_or_else(|| self.not_a_member())?;
-        #[cfg(unix)]
-        if let Some(path) = address.strip_prefix("unix:") {
-            let sockets = super::unix::listen(path).await;
-            let sockets = sockets.map_err(|source| {
-                let address = address.clone();
-                ServerError::Bind { address, source }
-            })?;
-            return self.build(None, Incoming::Connections(sockets)).await;
-        }
-        let listener = TcpListener::bind(address.as_str()).await;
-        let bound = listener.and_then(|listener| Ok((listener.local_addr()?, listener)));
-        let (address, listener) = bound.map_err(|source| ServerError::Bind { address, source })?;
-        self.build(Some(address), Incoming::Tcp(listener)).await
+        let listener = Listener::bind(address).await?;
+        self.build(listener.socket_address(), listener.into_incoming())
+            .await
     }
 
     /// Like [`bind`](Self::bind), but accepts the connections of `incoming`, which need not be TCP, in place of

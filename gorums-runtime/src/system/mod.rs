@@ -9,8 +9,6 @@ mod error;
 mod running;
 #[cfg(feature = "_tls-any")]
 mod tls;
-#[cfg(unix)]
-mod unix;
 
 pub use builder::SystemBuilder;
 pub use error::SystemError;

@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use gorums_runtime::errors::ManagerError;
-use gorums_runtime::{Backoff, Manager, ManagerBuilder, NodeId, System, Transport};
+use gorums_runtime::server::Router;
+use gorums_runtime::{Backoff, Manager, ManagerBuilder, NodeId, Server, System, Transport};
 use tests::network::Network;
 use tests::register::ReadRequest;
 use tests::register::register_gorums::{
@@ -267,17 +268,14 @@ async fn a_system_begins_before_the_names_of_its_members_are_known() {
 #[tokio::test]
 async fn a_node_may_be_at_a_unix_socket() {
     use tests::replica::{Behaviour, Cluster};
-    use tokio_stream::wrappers::UnixListenerStream;
     on_both(async |transport| {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("replica.sock");
-        let listener = tokio::net::UnixListener::bind(&path).expect("a free path");
         let cluster = Cluster::start(transport, []);
-        let server = gorums_runtime::Server::new(cluster.services(1, Behaviour::Answer));
-        let serving =
-            server.serve_connections(UnixListenerStream::new(listener), std::future::pending());
-        tokio::spawn(serving);
         let address = format!("unix:{}", path.display());
+        let server = Server::new(cluster.services(1, Behaviour::Answer));
+        let server = server.bind(&address).await.expect("a free path").start();
+        assert_eq!(server.listen_address(), address);
         let builder = Manager::builder().transport(transport).address(&address);
         let manager = builder.connect().await.expect("it listens");
         let node = manager.nodes().next().expect("a node");
@@ -366,4 +364,71 @@ async fn one_unknown_name_does_not_stop_a_manager_that_connects_lazily() {
         assert!(text.contains("give the node an id"), "{text}");
     })
     .await;
+}
+
+#[cfg(unix)]
+#[tokio::test]
+async fn listening_replaces_only_stale_sockets() -> io::Result<()> {
+    use std::os::unix::{fs::symlink, net::UnixListener};
+
+    let directory = tempfile::tempdir()?;
+    let path = |name| directory.path().join(name);
+    let address = |name| format!("unix:{}", path(name).display());
+    std::fs::write(path("file"), "data")?;
+    drop(UnixListener::bind(path("stale"))?);
+    symlink(path("stale"), path("link"))?;
+    let _live = UnixListener::bind(path("live"))?;
+    for (name, why) in [
+        ("file", "not a socket"),
+        ("link", "not a socket"),
+        ("live", "already in use"),
+    ] {
+        let server = Server::new(Router::new()).bind(address(name)).await;
+        let system = System::builder(1, [(1, address(name))]).bind().await;
+        assert!(server.expect_err(name).to_string().contains(why), "{name}");
+        assert!(system.expect_err(name).to_string().contains(why), "{name}");
+    }
+    assert_eq!(std::fs::read_to_string(path("file"))?, "data");
+    Ok(())
+}
+
+#[tokio::test]
+async fn spaces_and_byte_order_marks_around_addresses_are_ignored() {
+    for (before, after) in [(" ", " "), ("\u{feff}", "\r\n"), ("\t", "\u{a0}")] {
+        let server = Server::new(Router::new()).bind(format!("{before}127.0.0.1:0{after}"));
+        let server = server.await.expect("a free port").start();
+        let manager = Manager::connect([format!("{before}{}{after}", server.address())]).await;
+        let node = manager.expect("it listens").nodes().next().expect("a node");
+        assert_eq!(node.address(), server.listen_address());
+        assert_eq!(node.id(), NodeId::from_address(server.address()));
+    }
+}
+
+#[tokio::test]
+async fn mistyped_addresses_are_refused_with_the_mistake() {
+    for (address, why) in [
+        ("localhost:1,localhost:2", "a list"),
+        ("localhost:1 localhost:2", "a list"),
+        ("[::1]:1;[::1]:2", "a list"),
+        ("1=localhost:1\n2=localhost:2", "a list"),
+        ("1=localhost:1", "a node id"),
+        ("1 = [::1]:1", "a node id"),
+        ("localhost:1,", "separator"),
+        ("localhost :1", "space"),
+        ("[::1]", "no port"),
+    ] {
+        let manager = Manager::builder()
+            .nodes([(1, address)])
+            .connect_lazy()
+            .await;
+        let server = Server::new(Router::new()).bind(address).await;
+        assert!(
+            manager.expect_err(why).to_string().contains(why),
+            "{address}"
+        );
+        assert!(
+            server.expect_err(why).to_string().contains(why),
+            "{address}"
+        );
+    }
 }

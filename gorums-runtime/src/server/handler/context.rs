@@ -28,6 +28,7 @@ use crate::configuration::{Configuration, Membership};
 use crate::identity::NodeId;
 use crate::metrics::{HandlerBurst, HandlerMeter, HandlerTimer};
 use crate::node::Node;
+use crate::support::{debug_fields, metadata_keys};
 use crate::telemetry;
 #[cfg(feature = "_tls-any")]
 use crate::tls::PeerCertificate;
@@ -58,7 +59,7 @@ type Handler<F> = Serving<F>;
 ///     }
 /// }
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Context {
     state: Arc<ContextState>,
     /// The metadata as interceptors have changed it.
@@ -68,7 +69,15 @@ pub struct Context {
     parent: Option<opentelemetry::Context>,
 }
 
-#[derive(Debug)]
+debug_fields!(Context, |it| {
+    method: it.method().full_name(),
+    peer: it.peer(),
+    peer_address: it.peer_address(),
+    metadata_keys: metadata_keys(it.metadata().as_ref()),
+    remaining: it.remaining(),
+    is_cancelled: it.is_cancelled(),
+});
+
 struct ContextState {
     method: &'static MethodDescriptor,
     peer: Arc<Peer>,

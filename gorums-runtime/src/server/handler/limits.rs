@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::support::timer_or;
 use crate::wire::{MOST_ENTRIES, MOST_ENTRY_BYTES};
 
 /// Limits on what the node streams of one client may ask of a server.
@@ -120,12 +121,12 @@ impl StreamLimits {
 
     /// Limits the time in which a client takes none of the replies that wait for it. Then the server ends its stream
     /// with `ResourceExhausted` and drops the unread replies. It ends the response to a plain gRPC call likewise. The
-    /// server checks four times within `timeout`, so the end may come up to a quarter later.
+    /// server checks four times within `timeout`, so the end may come up to a quarter later. Zero selects the default.
     ///
     /// A client takes replies while its HTTP/2 window has room, which it has while the client reads. A
     /// [`Server`](crate::Server) also closes a connection on which the client takes nothing at all for `timeout`.
     pub fn stall_timeout(mut self, timeout: Duration) -> Self {
-        self.stall_timeout = timeout;
+        self.stall_timeout = timer_or(timeout, Self::new().stall_timeout);
         self
     }
 
