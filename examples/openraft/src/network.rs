@@ -81,10 +81,13 @@ impl Member {
 
     /// Has the leader write, whoever that is. After an error, the write may still take effect.
     pub async fn write(&self, ctx: &Context, data: DOf<Types>) -> Result<ROf<Types>, Status> {
-        if let Ok(written) = self.raft.client_write(data.clone()).await {
-            return Ok(written.data);
+        match self.raft.client_write(data.clone()).await {
+            // Only a write that was never appended is safe to retry. A discarded entry may have committed.
+            Err(RaftError::APIError(errors::ClientWriteError::ForwardToLeader(_))) => {
+                self.led(ctx, Question::Write(data)).boxed().await
+            }
+            written => Ok(written.map_err(stopped)?.data),
         }
-        self.led(ctx, Question::Write(data)).boxed().await
     }
 
     /// Waits until this member has applied all that was written before the call, so that its own state can be read.

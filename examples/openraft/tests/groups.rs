@@ -194,6 +194,55 @@ async fn a_leader_hands_over_at_once_and_keeps_its_term_when_others_come_back() 
     assert_eq!(until(&leader, "now", |_| true).await.current_term, term);
 }
 
+/// Replaces a member's log by a snapshot.
+async fn compact(member: &Member) -> RaftMetrics<Types> {
+    member.raft.trigger().snapshot().await.expect("it runs");
+    let made = until(member, "a snapshot", |it| it.snapshot.is_some()).await;
+    let snapshot = made.snapshot.expect("it was waited for");
+    let purged = member.raft.trigger().purge_log(snapshot.index).await;
+    purged.expect("it runs");
+    until(member, "a shorter log", |it| it.purged == Some(snapshot)).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_committed_write_is_not_retried_when_its_leader_catches_up_by_snapshot() {
+    let cluster = Cluster::start(3).await;
+    cluster.found(GROUP, &[1, 2, 3]).await;
+    let old = *cluster.leader(1, GROUP).await.raft.node_id();
+    let other = old % 3 + 1;
+    let [isolated, majority @ ..] = [old, other, other % 3 + 1].map(|id| NodeId::new(id as u32));
+    tokio::time::sleep(SECOND).await;
+
+    // The followers get A, but the leader never learns that.
+    for follower in majority {
+        cluster.systems.cut(follower, isolated);
+    }
+    let (key, value) = ("key".to_owned(), "A".to_owned());
+    let pending = cluster.client(old, GROUP).put(Pair { key, value }).send();
+    tokio::time::sleep(SECOND / 100).await;
+    cluster.systems.partition(&[isolated], &majority);
+    // Long enough for the streams to fail, so that no entries wait in them.
+    tokio::time::sleep(17 * SECOND).await;
+    assert_eq!(cluster.get(other, GROUP, "key").await.as_deref(), Some("A"));
+    cluster.put(other, GROUP, "key", "B").await;
+
+    // A leader keeps the entries that it is replicating, so its follower compacts and takes over.
+    let leader = cluster.leader(other, GROUP).await;
+    let next = (1..=3).find(|id| *id != old && id != leader.raft.node_id());
+    let next = next.expect("a follower");
+    assert_eq!(cluster.get(next, GROUP, "key").await.as_deref(), Some("B"));
+    compact(&cluster.member(next, GROUP)).await;
+    let asked = leader.raft.trigger().transfer_leader(next).await;
+    asked.expect("it runs");
+    until(&leader, "a handover", |it| it.current_leader == Some(next)).await;
+
+    cluster.systems.heal();
+    let outcome = pending.await;
+    assert_eq!(cluster.get(other, GROUP, "key").await.as_deref(), Some("B"));
+    let error = outcome.expect_err("the outcome is unknown").to_string();
+    assert!(error.contains("discarded"), "{error}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_unknown_process_joins_by_a_snapshot() {
     let cluster = Cluster::start(4).await;
@@ -202,12 +251,7 @@ async fn an_unknown_process_joins_by_a_snapshot() {
     cluster.put(1, GROUP, "large", &large).await;
     let leader = cluster.leader(1, GROUP).await;
     let raft = &leader.raft;
-    raft.trigger().snapshot().await.expect("it runs");
-    let made = until(&leader, "a snapshot", |it| it.snapshot.is_some()).await;
-    let snapshot = made.snapshot.expect("it was waited for");
-    let purged = raft.trigger().purge_log(snapshot.index).await;
-    purged.expect("it runs");
-    until(&leader, "a shorter log", |it| it.purged == Some(snapshot)).await;
+    let snapshot = compact(&leader).await.snapshot.expect("a snapshot");
 
     let fourth = cluster.join(4, GROUP).await;
     let added = raft.add_learner(4, cluster.node(4), true).await;
