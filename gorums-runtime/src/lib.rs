@@ -201,7 +201,7 @@ pub mod calls {
 /// The errors of calls, nodes, configurations, managers and servers.
 pub mod errors {
     pub use crate::configuration::{ConfigurationError, UnknownNode};
-    pub use crate::manager::ManagerError;
+    pub use crate::manager::{ManagerError, ShutdownError};
     pub use crate::node_info::{Closed, LastError, NodeError, NodeErrors};
     pub use crate::one_way::MulticastError;
     pub use crate::quorum_call::{QuorumCallError, QuorumCallErrorKind};

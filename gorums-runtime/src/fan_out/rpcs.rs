@@ -40,14 +40,12 @@ impl Rpc {
     ) -> Self {
         // A straggler must not keep the node connected.
         let (node, link) = (node.unkept(), node.link());
-        let replies = match streams_replies {
-            true => observed(node, sent, true, request.replies(link)),
-            false => observed(
-                node,
-                sent,
-                false,
-                request.exchange(link, None).into_stream(),
-            ),
+        let replies = if streams_replies {
+            observed(node, sent, true, request.replies(link))
+        } else {
+            let drain = node.info().drain.track_call();
+            let reply = request.exchange(link, None).inspect(|_| drop(drain));
+            observed(node, sent, false, reply.into_stream())
         };
         Self {
             index,

@@ -112,6 +112,27 @@ impl MessageStreams {
         self.info.tasks.spawn(task.run(self.link.clone(), previous));
         Ok((queue, true))
     }
+
+    /// Half-closes all streams, and waits until they have ended.
+    pub(crate) async fn flush(&self) {
+        let streams = self.streams.lock().clone();
+        for stream in &streams {
+            stream.queue.close();
+        }
+        for stream in &streams {
+            stream.ended.cancelled().await;
+        }
+    }
+
+    /// Returns the number of messages on streams that have not ended.
+    pub(crate) fn unconfirmed(&self) -> usize {
+        let streams = self.streams.lock();
+        streams
+            .iter()
+            .filter(|stream| !stream.ended.is_cancelled())
+            .map(|stream| stream.messages.load(Ordering::Relaxed))
+            .sum()
+    }
 }
 
 impl Drop for MessageStreams {

@@ -9,9 +9,11 @@ mod dialer;
 mod error;
 mod options;
 mod pool;
+mod shutdown;
 
 pub use builder::ManagerBuilder;
 pub use error::ManagerError;
+pub use shutdown::ShutdownError;
 
 use std::collections::HashSet;
 
@@ -310,6 +312,8 @@ impl Manager {
     }
 
     /// Closes the connections to all nodes. Calls in flight, and later ones, fail. Closing again does nothing.
+    ///
+    /// To let stragglers and one-way messages arrive first, use [`shutdown`](Self::shutdown).
     pub fn close(&self) {
         self.dialer.tasks.close();
     }

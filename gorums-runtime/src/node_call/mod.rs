@@ -230,6 +230,7 @@ async fn exchange<M: Method>(
     request: &M::Request,
     envelope: &Envelope,
 ) -> Result<M::Reply, Status> {
+    let _drain = node.info().drain.track_call();
     let exchange = async {
         let options = node.message_options();
         let Some(requests) = stream else {

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use super::connections::ConnectionRow;
+use super::drain::Drain;
 use super::node_error::NodeError;
 use super::node_errors::Reports;
 use super::observations::Observations;
@@ -33,6 +34,7 @@ pub(crate) struct NodeInfo {
     pub(crate) connection: ConnectionRow,
     /// The node's background work.
     pub(crate) tasks: Tasks,
+    pub(crate) drain: Drain,
     /// Why the node was removed. Unset before that.
     removed: OnceLock<&'static str>,
     /// Whether the last handle to the node was dropped, so that its failures interest nobody.
@@ -58,6 +60,7 @@ impl NodeInfo {
             observations,
             connection,
             tasks,
+            drain: Drain::default(),
             removed: OnceLock::new(),
             dropped: AtomicBool::new(false),
         }
@@ -81,6 +84,7 @@ impl NodeInfo {
 
     /// Reports that a stream ended with `cause` before the node confirmed this many one-way `messages`.
     pub(crate) fn report_loss(&self, messages: usize, cause: &Status) {
+        self.drain.record_loss(messages);
         let cause = self.explain(cause.clone());
         let why = cause.message();
         let text = format!("up to {messages} one-way messages were lost with their stream: {why}");

@@ -6,6 +6,7 @@
 
 mod connections;
 mod connectivity;
+mod drain;
 mod info;
 mod node_error;
 mod node_errors;

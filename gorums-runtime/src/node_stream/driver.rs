@@ -58,6 +58,8 @@ pub(super) struct Driver {
     reverse: Option<(ReverseService, Capacity)>,
     /// Notified when a stream has ended.
     ended: Notify,
+    /// Notified when a draining stream has ended.
+    pub(super) drained: Notify,
     /// Notified when the node has moved: streams to where it was are of no use, and failures there say nothing.
     pub(super) moved: Notify,
     /// Notified when the next stream may be opened sooner than the back-off said.
@@ -94,6 +96,7 @@ impl Driver {
             refusals: Refusals::default(),
             earlier: Notify::new(),
             ended: Notify::new(),
+            drained: Notify::new(),
             moved: Notify::new(),
             hurried: Notify::new(),
         }
@@ -361,11 +364,7 @@ impl Driver {
             receipt.sign(Err(ending.status.clone()));
         }
         if one_way > 0 {
-            let why = ending.status.message();
-            let text =
-                format!("up to {one_way} one-way messages were lost with their stream: {why}");
-            self.info
-                .fail(Instant::now(), Status::new(ending.status.code(), text));
+            self.info.report_loss(one_way as usize, &ending.status);
         }
         for request in requests {
             match request.fail(&ending.status) {
@@ -376,6 +375,8 @@ impl Driver {
         self.run_if(is_first);
         if is_current {
             self.ended.notify_one();
+        } else {
+            self.drained.notify_waiters();
         }
     }
 }

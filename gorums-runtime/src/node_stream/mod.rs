@@ -10,6 +10,7 @@ mod draining;
 mod driver;
 mod ending;
 mod failures;
+mod flush;
 mod held_turn;
 mod inbox;
 mod numbers;

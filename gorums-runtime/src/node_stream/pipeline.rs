@@ -7,6 +7,8 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use tokio::time::Instant;
+use tokio_util::task::TaskTracker;
+use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
 use super::arrival::Arrival;
@@ -59,6 +61,8 @@ pub(crate) struct Request {
     streams_replies: bool,
     /// The stream that it is sent on, once it is enqueued. `None` again if that ended before.
     stream: Option<StreamNumber>,
+    /// Set while a shutdown waits for the request.
+    drain: Option<TaskTrackerToken>,
 }
 
 /// Whom a message is from.
@@ -130,6 +134,7 @@ impl Request {
             made,
             streams_replies,
             stream: None,
+            drain: None,
         }
     }
 
@@ -362,6 +367,7 @@ impl Pipeline {
         let Some((inbox, index)) = &request.inbox else {
             let late = Request {
                 inbox: None,
+                drain: None,
                 ..*request
             };
             if message.failure().is_some() || message.has(END) {
@@ -470,6 +476,40 @@ impl Pipeline {
     /// Ends the current stream once it has taken what is enqueued. There will be no more messages.
     pub(super) fn close(&mut self) {
         self.queue.close();
+    }
+
+    /// Adds the requests in flight to `tracker`, except those with streamed replies, which may never end.
+    pub(super) fn track_calls(&mut self, tracker: &TaskTracker) {
+        let waiting = self.line.iter_mut().filter_map(|(_, sender)| match sender {
+            Sender::Call(_, request) => Some(request),
+            Sender::OneWay(..) => None,
+        });
+        for request in self.requests.values_mut().chain(waiting) {
+            request.drain = (!request.streams_replies).then(|| tracker.token());
+        }
+    }
+
+    /// Returns the number of unconfirmed one-way messages, queued or sent, of the current stream.
+    pub(super) fn unconfirmed(&self) -> usize {
+        let waiting = self
+            .line
+            .iter()
+            .filter(|(_, sender)| matches!(sender, Sender::OneWay(..)));
+        waiting.count() + self.unread.one_way() as usize
+    }
+
+    /// Returns the number of unconfirmed one-way messages of the draining streams.
+    pub(super) fn unconfirmed_on_draining(&self) -> usize {
+        self.draining
+            .iter()
+            .map(|stream| stream.unread.one_way() as usize)
+            .sum()
+    }
+
+    /// Enqueues a request whose reply confirms all earlier one-way messages.
+    pub(super) fn send_barrier(&mut self, frame: Frame, sender: Sender) -> IsFirst {
+        self.unread.reset_probe();
+        self.stand_in_line(frame, sender)
     }
 
     /// Whether a stream that was retired has not ended.

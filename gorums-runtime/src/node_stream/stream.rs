@@ -119,6 +119,22 @@ impl NodeStream {
         self.0.pipeline.lock().stragglers().len()
     }
 
+    /// Makes the node's shutdown wait for the calls in flight.
+    pub(crate) fn track_calls(&self) {
+        self.0.pipeline.lock().track_calls(&self.0.info.drain.calls);
+    }
+
+    /// Waits until the node has confirmed all one-way messages, or cannot do so.
+    pub(crate) async fn flush(&self) {
+        self.0.flush().await;
+    }
+
+    /// Returns the number of one-way messages that the node has not confirmed.
+    pub(crate) fn unconfirmed(&self) -> usize {
+        let pipeline = self.0.pipeline.lock();
+        pipeline.unconfirmed() + pipeline.unconfirmed_on_draining()
+    }
+
     /// Removes the one-way message with this number, unless it was sent.
     pub(crate) fn withdraw(&self, number: CallNumber) {
         self.0.pipeline.lock().withdraw(number);

@@ -108,10 +108,20 @@ impl Unread {
         retired
     }
 
+    /// Returns the number of one-way messages that the node has not confirmed.
+    pub(super) fn one_way(&self) -> u64 {
+        // A faulty node can answer a request before it is sent.
+        self.sent.one_way.saturating_sub(self.read.one_way)
+    }
+
+    /// Makes the next request the probe, so that its reply confirms all messages before it.
+    pub(super) fn reset_probe(&mut self) {
+        self.probe = None;
+    }
+
     /// Notes that the stream has ended. Returns how many one-way messages may be lost.
     pub(super) fn end_stream(&mut self) -> u64 {
-        // A node can answer what it was not sent.
-        let lost = self.sent.one_way.saturating_sub(self.read.one_way);
+        let lost = self.one_way();
         *self = Self::default();
         lost
     }

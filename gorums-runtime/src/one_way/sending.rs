@@ -9,6 +9,7 @@ use prost::Message;
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
+use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 use tracing::Instrument;
 
@@ -75,7 +76,9 @@ impl Sending {
         let start = Instant::now();
         let (receipt, sent) = Receipt::until(deadline);
         let queued = match request {
-            _ if node.info().is_closed() => Err(node.info().ended()),
+            _ if node.info().is_closed() || node.info().drain.has_begun() => {
+                Err(node.info().ended())
+            }
             Sealed::Call(request) => return Self::call(node, request, deadline),
             Sealed::Message(request) => {
                 let number = node.stream().numbers().one_way();
@@ -128,6 +131,7 @@ impl Sending {
             node: node.unkept(),
             start,
             receipt: Some(receipt.clone()),
+            _drain: node.info().drain.one_way.token(),
         };
         let call = async move {
             let _place = match place {
@@ -254,12 +258,17 @@ struct UnconfirmedCall {
     start: Instant,
     /// `None` once the call has ended.
     receipt: Option<Receipt>,
+    _drain: TaskTrackerToken,
 }
 
 impl UnconfirmedCall {
     fn end(&mut self, outcome: Result<(), Status>) {
         if let (Some(receipt), Err(status)) = (self.receipt.take(), outcome) {
-            receipt.sign(Err(self.node.info().fail(self.start, status)));
+            let info = self.node.info();
+            let was_sent = !receipt.sign(Err(info.fail(self.start, status)));
+            if was_sent {
+                info.drain.record_loss(1);
+            }
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use futures::StreamExt;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::error::SystemError;
@@ -67,15 +68,20 @@ impl RunningSystem {
             };
             let answered = async {
                 stopped.cancelled().await;
+                let stopped_at = Instant::now();
                 drop(telling);
                 // What has not ended by then is cut off, as it is at the server.
                 if let Some(server) = calls.end() {
                     let _ = tokio::time::timeout(grace, server.ended()).await;
                 }
+                stopped_at
             };
-            let (served, ()) = futures::join!(served, answered);
+            let (served, stopped_at) = futures::join!(served, answered);
             // Handlers may call their peers until they have ended.
-            closing.close();
+            let remaining = grace.saturating_sub(stopped_at.elapsed());
+            if let Err(error) = closing.shutdown(remaining).await {
+                telemetry::shutdown_incomplete(&error.to_string());
+            }
             served
         };
         Self {
@@ -94,7 +100,9 @@ impl RunningSystem {
     }
 
     /// Stops the system. It accepts no more calls. Handlers that are running may still call their peers, for at most
-    /// the server's [`grace`](Server::grace). Then all connections are closed, in both directions.
+    /// the server's [`grace`](Server::grace). The rest of that time goes to [`Manager::shutdown`], so that stragglers and
+    /// one-way messages reach the other members; the event `shutdown_incomplete` reports any that may not have. Then all
+    /// connections are closed, in both directions.
     ///
     /// # Errors
     ///

@@ -124,6 +124,11 @@ pub(crate) fn peer_lost(id: NodeId, address: &str, reason: &Status) {
     );
 }
 
+/// Warns that a system stopped with unfinished requests to its peers.
+pub(crate) fn shutdown_incomplete(error: &str) {
+    tracing::warn!(target: TARGET, error, "shutdown_incomplete");
+}
+
 /// Emits the event that the id of the node at `address` follows from its name.
 pub(crate) fn unresolved(address: &str, why: &str) {
     tracing::warn!(

@@ -56,7 +56,8 @@
 //! span.
 //!
 //! A member of a [`System`](crate::System) emits an event of level `INFO` when it is connected to a peer, with the message
-//! `peer_connected`, and when that connection is lost, with the message `peer_lost`.
+//! `peer_connected`, and when that connection is lost, with the message `peer_lost`. If it stops with unfinished requests to
+//! its peers, it emits an event of level `WARN` with the message `shutdown_incomplete`.
 //!
 //! A manager that [connects lazily](crate::ManagerBuilder::connect_lazy) emits an event of level `WARN` with the message
 //! `node_name_unresolved` for each node without an id whose name cannot be resolved.
@@ -111,7 +112,7 @@ pub(crate) use event::claim_refused;
 pub(crate) use event::{
     Throttle, accept_failed, blocked, claimed_again, connection_limit_reached, failed,
     handler_panicked, handshake_failed, kept_turn, micros, peer_connected, peer_lost, replied,
-    shows_replies, unresolved,
+    shows_replies, shutdown_incomplete, unresolved,
 };
 pub(crate) use span::{CallSpan, handler_failed, handler_span};
 

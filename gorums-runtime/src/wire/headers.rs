@@ -1,10 +1,18 @@
 //! How a stream is opened: its method, and the headers of its request and response.
 
+use crate::call::MethodDescriptor;
+
 /// The service that streams are calls of.
 pub(crate) const SERVICE: &str = "stream.Gorums";
 
 /// The path of the method that a stream is a call of.
 pub(crate) const PATH: &str = "/stream.Gorums/NodeStream";
+
+/// The method of a barrier: an empty request whose reply confirms the one-way messages before it.
+pub(crate) static FLUSH: MethodDescriptor = MethodDescriptor::new("/stream.Gorums/Flush");
+
+/// The name of [`FLUSH`] in a message.
+pub(crate) const FLUSH_NAME: &[u8] = b"stream.Gorums.Flush";
 
 /// The most bytes in one frame of HTTP/2, which servers and clients announce to each other. Each frame is written by
 /// itself. With HTTP/2's default of 16 KiB, `bench/` makes a sixth fewer calls of 1 KiB per second (64 in flight).

@@ -2,6 +2,7 @@
 
 mod may_be_handled;
 mod one_way;
+mod shutdown;
 
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::errors::{NodeError, NodeErrors};

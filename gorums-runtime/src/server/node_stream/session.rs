@@ -23,8 +23,8 @@ use crate::server::handler::{
 };
 use crate::support::{Panicked, Seldom};
 use crate::wire::{
-    CANCEL, CallNumber, FOLLOWS, FROM_SERVER, HELD_TURN, Head, Messages, MethodName, Payload,
-    Queue, Received, StreamMessage,
+    CANCEL, CallNumber, FLUSH, FLUSH_NAME, FOLLOWS, FROM_SERVER, HELD_TURN, Head, Messages,
+    MethodName, Payload, Queue, Received, StreamMessage,
 };
 
 /// How many steps a stream makes before it yields to other tasks. Most requests take two.
@@ -389,6 +389,14 @@ impl Session {
         };
         let size = payload.bytes().len();
         if request.method == Methods::UNKNOWN {
+            if payload.bytes() == FLUSH_NAME {
+                let head = Head {
+                    number: request.number,
+                    method: Some(MethodName::Of(&FLUSH)),
+                    ..Head::default()
+                };
+                return reply(&self.queue, &head.alone()?);
+            }
             self.terms.meter.refuse_unknown();
         } else if let Err(status) = self.terms.max_message_size.check("request", size) {
             meter.refuse(&status);
