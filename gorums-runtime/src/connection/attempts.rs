@@ -12,9 +12,9 @@ use tokio::time::{Instant, sleep_until};
 use super::backoff::Backoff;
 use super::begun::Begun;
 use super::connection_options::ConnectionOptions;
-use super::dial::Dial;
+use super::dial::{Dial, Established};
 use super::given_up::GivenUp;
-use crate::identity::NodeAddress;
+use crate::identity::{NodeAddress, ProvedIdentity};
 use crate::support::{AbortOnDrop, Mutex, Tasks};
 
 /// Makes the connections to one node, and spaces out attempts after failures.
@@ -37,7 +37,9 @@ struct AttemptState {
     /// How the latest attempt has failed. `None` if it has not.
     failure: Option<Failure>,
     /// The connections that were made and still exist.
-    made: Vec<Weak<GivenUp>>,
+    made: Vec<(SocketAddr, Weak<GivenUp>)>,
+    /// The identity that the node proved on the latest connection.
+    proved: ProvedIdentity,
     /// When the latest connection was established.
     connected: Option<Instant>,
 }
@@ -84,9 +86,7 @@ impl Attempts {
         let _attempt = AbortOnDrop(self.0.tasks.spawn(async move {
             let outcome = attempts.0.dial.once().await;
             let connection = outcome.map_err(|cause| attempts.fail(cause)).ok();
-            if let Some(connection) = &connection {
-                attempts.succeed(connection);
-            }
+            let connection = connection.map(|established| attempts.succeed(established));
             // Fails only if the node was dropped.
             let _ = tell.send(connection);
         }));
@@ -135,18 +135,52 @@ impl Attempts {
     pub(super) fn give_up(&self) {
         self.0.dial.give_up();
         let made = std::mem::take(&mut self.0.state.lock().made);
-        for given_up in made.iter().filter_map(Weak::upgrade) {
+        for given_up in made.iter().filter_map(|(_, given_up)| given_up.upgrade()) {
             given_up.set();
         }
     }
 
+    /// Resolves the node's name, and aborts the connections to addresses that it no longer has. Returns `true` if that
+    /// leaves no connection.
+    pub(super) async fn abort_stale(&self) -> bool {
+        let Ok(current) = self.0.dial.resolve().await else {
+            return false;
+        };
+        let mut state = self.0.state.lock();
+        state.made.retain(|(address, given_up)| {
+            let Some(given_up) = given_up.upgrade() else {
+                return false;
+            };
+            let is_current = current.contains(address);
+            if !is_current {
+                given_up.set();
+            }
+            is_current
+        });
+        state.made.is_empty()
+    }
+
+    /// Returns the identity that the node proved on the latest connection.
+    pub(super) fn proved(&self) -> ProvedIdentity {
+        self.0.state.lock().proved
+    }
+
     /// Notes that a connection is established.
-    fn succeed(&self, connection: &Begun) {
+    fn succeed(&self, established: Established) -> Begun {
+        let Established {
+            connection,
+            address,
+            proved,
+        } = established;
         let mut state = self.0.state.lock();
         state.failure = None;
         state.connected = Some(Instant::now());
-        state.made.retain(|before| before.strong_count() > 0);
-        state.made.push(Arc::downgrade(connection.given_up()));
+        state.made.retain(|(_, before)| before.strong_count() > 0);
+        state
+            .made
+            .push((address, Arc::downgrade(connection.given_up())));
+        state.proved = proved;
+        connection
     }
 
     /// The IP address that was connected to last. `None` if there was no connection yet.

@@ -15,7 +15,7 @@ use super::connector::Connector;
 use super::resolver::Resolver;
 #[cfg(unix)]
 use crate::identity::Address;
-use crate::identity::NodeAddress;
+use crate::identity::{NodeAddress, ProvedIdentity};
 use crate::support::Mutex;
 #[cfg(feature = "_tls-any")]
 use crate::tls::Dialled;
@@ -35,6 +35,13 @@ pub(super) struct Dial {
     /// How connections are encrypted, if they are.
     #[cfg(feature = "_tls-any")]
     tls: Option<Dialled>,
+}
+
+/// A new connection, and its other end.
+pub(super) struct Established {
+    pub(super) connection: Begun,
+    pub(super) address: SocketAddr,
+    pub(super) proved: ProvedIdentity,
 }
 
 /// The IP address that was connected to last.
@@ -108,14 +115,19 @@ impl Dial {
     }
 
     /// Resolves the node's name, and begins HTTP/2 with the first of its IP addresses that does.
-    pub(super) async fn once(&self) -> io::Result<Begun> {
+    pub(super) async fn once(&self) -> io::Result<Established> {
         let stage = Stage::default();
         let connecting = tokio::time::timeout(self.timeout, self.race(&stage)).await;
         connecting.unwrap_or_else(|_| Err(stage.late(self.timeout)))
     }
 
+    /// Resolves the node's name, within the connect timeout.
+    pub(super) async fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
+        tokio::time::timeout(self.timeout, self.resolver.resolve(&self.node.address)).await?
+    }
+
     /// Tries the IP addresses, each as soon as the one before has failed or had its head start.
-    async fn race(&self, stage: &Stage) -> io::Result<Begun> {
+    async fn race(&self, stage: &Stage) -> io::Result<Established> {
         let addresses = self.resolver.resolve(&self.node.address).await?;
         let several = addresses.len() > 1;
         let mut addresses = self.in_order(addresses).into_iter();
@@ -175,15 +187,20 @@ impl Dial {
     }
 
     /// Connects to `address`, and begins HTTP/2 there.
-    async fn begin(&self, address: SocketAddr, stage: &Stage) -> io::Result<Begun> {
+    async fn begin(&self, address: SocketAddr, stage: &Stage) -> io::Result<Established> {
         let connection = self.connector.connect(address).await?;
         stage.reach(Stage::TLS);
+        let proved = ProvedIdentity::default();
         #[cfg(feature = "_tls-any")]
-        let connection = match &self.tls {
+        let (connection, proved) = match &self.tls {
             Some(tls) => tls.shake_hands(connection, &self.node, address).await?,
-            None => connection,
+            None => (connection, proved),
         };
         stage.reach(Stage::HTTP2);
-        Begun::begin(connection).await
+        Ok(Established {
+            connection: Begun::begin(connection).await?,
+            address,
+            proved,
+        })
     }
 }

@@ -16,9 +16,9 @@ use crate::call::{
     Deadline, Envelope, KeptTurn, MethodDescriptor, PerNode, ReplyLimit, Transport, USUAL_NODES,
 };
 use crate::configuration::Configuration;
-use crate::grpc::EncodedRequest;
-use crate::identity::NodeId;
-use crate::node::Node;
+use crate::grpc::{EncodedReply, EncodedRequest};
+use crate::identity::{NodeId, ServerId};
+use crate::node::{Node, same_server};
 use crate::node_info::NodeError;
 use crate::node_stream::{Event, Inbox, Mail, Reply, Request, Sender};
 use crate::status::never_sent;
@@ -42,6 +42,8 @@ pub(super) struct Requests {
     mail: Mail,
     /// For each node, whether it was sent the request, and its answer was not read.
     waits: SmallVec<[bool; USUAL_NODES]>,
+    /// The servers that have replied, each with the index of the node that it counts for.
+    servers: SmallVec<[(ServerId, usize); USUAL_NODES]>,
     /// The nodes that the request could not be sent to, by their indices.
     refused: Vec<(usize, Status)>,
     /// How many nodes were contacted and may still reply.
@@ -95,6 +97,7 @@ impl Requests {
             source,
             mail,
             waits: SmallVec::from_elem(false, nodes),
+            servers: SmallVec::new(),
             refused: Vec::new(),
             open: 0,
             sent,
@@ -238,7 +241,11 @@ impl Requests {
         }
         let (index, event) = ready!(self.poll_event(cx));
         let arrived = match event {
-            Event::Reply { reply, latency } => {
+            Event::Reply {
+                reply,
+                latency,
+                server,
+            } => {
                 let node = self.node(index);
                 let limit = node.message_options().max_message_size;
                 telemetry::replied(|| node.info().address(), || latency.unwrap_or_default());
@@ -248,7 +255,7 @@ impl Requests {
                     false => self.close(index),
                 }
                 match checked {
-                    Ok(()) => Ok(Some(reply)),
+                    Ok(()) => self.count_once(index, server).map(|()| Some(reply)),
                     Err(status) => Err(self.give_up(index, status)),
                 }
             }
@@ -282,11 +289,35 @@ impl Requests {
                 Ok(Some(_)) if self.streams_replies => rpcs.push(rpc),
                 _ => self.close(index),
             }
-            let arrived = next.map(|reply| reply.map(|reply| Reply::Shared(Box::new(reply))));
-            let arrived = arrived.map_err(|status| self.node(index).info().error(status));
+            let arrived = match next {
+                Ok(Some(EncodedReply { bytes, server })) => self
+                    .count_once(index, server)
+                    .map(|()| Some(Reply::Shared(Box::new(bytes)))),
+                Ok(None) => Ok(None),
+                Err(status) => Err(self.node(index).info().error(status)),
+            };
             return Poll::Ready(Some((index, arrived)));
         }
         Poll::Ready(None)
+    }
+
+    /// Fails the call on the node at `index` if its `server` has already replied for another node.
+    ///
+    /// Each reply carries its server, so this holds even if nodes reconnect, move or are removed during the call.
+    #[inline]
+    fn count_once(&mut self, index: usize, server: Option<ServerId>) -> Result<(), NodeError> {
+        let Some(server) = server else {
+            return Ok(());
+        };
+        match self.servers.iter().find(|(seen, _)| *seen == server) {
+            None => self.servers.push((server, index)),
+            Some(&(_, first)) if first == index => {}
+            Some(&(_, first)) => {
+                let status = same_server(self.node(first).info(), self.node(index).info());
+                return Err(self.give_up(index, status));
+            }
+        }
+        Ok(())
     }
 
     /// The next event, and the index of its node.

@@ -3,14 +3,13 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use bytes::Bytes;
 use futures::stream::{BoxStream, FuturesUnordered};
 use futures::{FutureExt, Stream, StreamExt};
 use tokio::time::Instant;
 use tonic::Status;
 
 use crate::call::Deadline;
-use crate::grpc::EncodedRequest;
+use crate::grpc::{EncodedReply, EncodedRequest};
 use crate::node::Node;
 use crate::support::{Panicked, guard};
 use crate::telemetry;
@@ -27,7 +26,7 @@ pub(super) struct Rpc {
 }
 
 /// The replies that an RPC still gets: one, or an error, unless the method streams them.
-pub(super) type EncodedReplies = BoxStream<'static, Result<Bytes, Status>>;
+pub(super) type EncodedReplies = BoxStream<'static, Result<EncodedReply, Status>>;
 
 impl Rpc {
     /// Sends `request` to the node at `index`. Their outcomes are observations of the node.
@@ -59,7 +58,7 @@ fn observed(
     node: Node,
     sent: Instant,
     has_several: bool,
-    replies: impl Stream<Item = Result<Bytes, Status>> + Send + 'static,
+    replies: impl Stream<Item = Result<EncodedReply, Status>> + Send + 'static,
 ) -> EncodedReplies {
     let observe = move |reply| match reply {
         // How long a stream goes on says nothing about the node.
@@ -92,7 +91,7 @@ pub(super) async fn finish(
 
 impl Future for Rpc {
     /// What the node sends next, and the RPC until the reply after that. `None` if nobody waits for it.
-    type Output = Option<(Result<Option<Bytes>, Status>, Self)>;
+    type Output = Option<(Result<Option<EncodedReply>, Status>, Self)>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let Some(replies) = &mut self.replies else {
@@ -121,7 +120,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_call_that_panics_is_its_nodes_error() {
-        let call = futures::stream::poll_fn(|_| -> Poll<Option<Result<Bytes, Status>>> {
+        let call = futures::stream::poll_fn(|_| -> Poll<Option<Result<EncodedReply, Status>>> {
             panic!("as asked")
         });
         let rpc = Rpc {

@@ -170,7 +170,7 @@ impl StreamTask {
     async fn answer(&self, link: &Link) -> Result<(), Status> {
         let MessageStream { head, queue, .. } = &*self.stream;
         let body = QueueBody::new(Arc::clone(queue), queue.stream());
-        let response = head.send(link, Body::new(body)).await?;
+        let (response, _) = head.send(link, Body::new(body)).await?;
         reply(response, head).await.map(drop)
     }
 

@@ -15,5 +15,5 @@ mod responses;
 mod upload;
 
 pub(crate) use message_streams::MessageStreams;
-pub(crate) use request::EncodedRequest;
+pub(crate) use request::{EncodedReply, EncodedRequest};
 pub(crate) use upload::upload;

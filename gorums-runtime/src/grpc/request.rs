@@ -15,6 +15,7 @@ use super::request_head::RequestHead;
 use super::responses;
 use crate::call::{Envelope, MessageOptions, Receipt, decode};
 use crate::connection::Link;
+use crate::identity::ServerId;
 use crate::status::normalise;
 use crate::wire::{CallNumber, Frame, Queue};
 
@@ -23,6 +24,13 @@ use crate::wire::{CallNumber, Frame, Queue};
 pub(crate) struct EncodedRequest {
     head: Arc<RequestHead>,
     frame: Result<Bytes, Status>,
+}
+
+/// An encoded reply, and the server that sent it.
+#[derive(Debug)]
+pub(crate) struct EncodedReply {
+    pub(crate) bytes: Bytes,
+    pub(crate) server: Option<ServerId>,
 }
 
 impl EncodedRequest {
@@ -45,7 +53,7 @@ impl EncodedRequest {
     where
         R: Message + Default + 'static,
     {
-        decode(self.exchange(link, receipt).await?)
+        decode(self.exchange(link, receipt).await?.bytes)
     }
 
     /// Sends the request to one node, which answers with a stream of replies. Returns these encoded. Dropping the stream cancels
@@ -53,12 +61,13 @@ impl EncodedRequest {
     pub(crate) fn replies(
         self,
         link: Link,
-    ) -> impl Stream<Item = Result<Bytes, Status>> + Send + 'static {
+    ) -> impl Stream<Item = Result<EncodedReply, Status>> + Send + 'static {
         let (deadline, limit) = (self.head.deadline(), self.head.max_message_size());
         let replies = async move {
             let body = Body::new(FrameBody::new(self.frame?, None));
-            let response = self.head.send(&link, body).await?;
-            responses::replies(response, &self.head).await
+            let (response, server) = self.head.send(&link, body).await?;
+            let replies = responses::replies(response, &self.head).await?;
+            Ok(replies.map_ok(move |bytes| EncodedReply { bytes, server }))
         };
         replies
             .try_flatten_stream()
@@ -82,19 +91,22 @@ impl EncodedRequest {
         self,
         link: Link,
         receipt: Option<Receipt>,
-    ) -> Result<Bytes, Status> {
+    ) -> Result<EncodedReply, Status> {
         let Self { head, frame } = self;
         let reply = async {
             let frame = frame?;
             if let Some(direct) = link.direct() {
                 let request = Arc::clone(&head);
                 let response = direct.exchange(move || request.request(()), frame, receipt);
-                let response = response.await?;
-                link.check_answer(&response)?;
-                return responses::reply(response, &head).await;
+                let mut response = response.await?;
+                let server = link.check_answer(&mut response)?;
+                let bytes = responses::reply(response, &head).await?;
+                return Ok(EncodedReply { bytes, server });
             }
             let body = Body::new(FrameBody::new(frame, receipt));
-            responses::reply(head.send(&link, body).await?, &head).await
+            let (response, server) = head.send(&link, body).await?;
+            let bytes = responses::reply(response, &head).await?;
+            Ok(EncodedReply { bytes, server })
         };
         let reply = reply.await;
         reply.map_err(|status| normalise(status, head.deadline()))

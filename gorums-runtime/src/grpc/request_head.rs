@@ -13,6 +13,7 @@ use tower::ServiceExt;
 
 use crate::call::{Deadline, Envelope, GROUP, MessageOptions, MessageSize};
 use crate::connection::{Link, send};
+use crate::identity::ServerId;
 use crate::status::{check_headers, unavailable};
 
 pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
@@ -106,13 +107,13 @@ impl RequestHead {
         &self,
         link: &Link,
         body: Body,
-    ) -> Result<http::Response<Body>, Status> {
+    ) -> Result<(http::Response<Body>, Option<ServerId>), Status> {
         let mut channel = link.channel();
         let ready = channel.ready().await;
         ready.map_err(|error| unavailable(error.into()))?;
-        let response = send(channel, self.request(body)).await?;
-        link.check_answer(&response)?;
-        Ok(response)
+        let mut response = send(channel, self.request(body)).await?;
+        let server = link.check_answer(&mut response)?;
+        Ok((response, server))
     }
 
     /// Waits until `service` is ready, and returns a client that uses it, with the arguments of a call with `message`.

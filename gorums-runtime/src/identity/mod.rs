@@ -6,6 +6,7 @@
 mod address;
 mod answerer;
 mod id;
+mod instance;
 mod introduction;
 mod node_address;
 mod node_spec;
@@ -13,6 +14,7 @@ mod node_spec;
 pub(crate) use address::Address;
 pub(crate) use answerer::Answerer;
 pub use id::{ConfigurationId, NodeId};
+pub(crate) use instance::{InstanceId, ProvedIdentity, ServerId};
 pub(crate) use introduction::{
     DYNAMIC, Introduction, accept_calls, claimed_id, introduce_like, introduces,
 };

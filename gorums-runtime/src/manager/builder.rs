@@ -12,7 +12,7 @@ use super::error::ManagerError;
 use crate::call::{MessageOptions, Transport};
 use crate::connection::{ConnectionOptions, Connector};
 use crate::identity::{Introduction, NodeId, accept_calls};
-use crate::node::{Limits, Shared};
+use crate::node::{Aliases, Limits, Shared};
 use crate::node_info::{Connections, Reports};
 use crate::node_stream::{Numbers, ReverseService};
 #[cfg(feature = "_tls-any")]
@@ -44,6 +44,7 @@ pub struct ManagerBuilder {
     limits: Limits,
     transport: Transport,
     keep_connected: bool,
+    allow_shared_servers: bool,
     /// The node that is this process itself, and the connector that leads to it.
     itself: Option<(NodeId, Connector)>,
     /// What serves the calls that the nodes make to this client. `None` if it accepts none.
@@ -78,6 +79,7 @@ impl ManagerBuilder {
             },
             transport: Transport::default(),
             keep_connected: false,
+            allow_shared_servers: false,
             itself: None,
             reverse: None,
         }
@@ -166,6 +168,16 @@ impl ManagerBuilder {
     /// stream is opened; other servers say none, and pass. Systems always check.
     pub fn check_node_ids(mut self) -> Self {
         self.connection.check_node_ids = true;
+        self
+    }
+
+    /// Lets one server count as several nodes, for example a stand-in for a whole cluster in a test.
+    ///
+    /// By default, a call counts each server once: if two nodes lead to the same server, the later reply fails with
+    /// `FailedPrecondition`. Several [`Server`](crate::Server)s in one process do not need this option, even if they serve clones
+    /// of one router.
+    pub fn allow_shared_servers(mut self) -> Self {
+        self.allow_shared_servers = true;
         self
     }
 
@@ -293,6 +305,7 @@ impl ManagerBuilder {
             messages: Arc::new(messages),
             reports: Reports::new(),
             connections: Connections::of_manager(),
+            aliases: (!self.allow_shared_servers).then(Aliases::default),
             keep_connected: self.keep_connected,
             transport: self.transport,
             backoff: self.connection.backoff,

@@ -62,8 +62,8 @@ impl Service<http::Request<Body>> for NodeChannel {
         let channel = std::mem::replace(&mut self.channel, channel);
         async move {
             let response = send(channel, request).await;
-            let response = response.map_err(|status| lost(&node, status))?;
-            node.link().check_answer(&response)?;
+            let mut response = response.map_err(|status| lost(&node, status))?;
+            node.link().check_answer(&mut response)?;
             Ok(checked(response, Deadline::none(), (node, reader)))
         }
         .boxed()

@@ -3,6 +3,7 @@
 //! Owns a node's connection, streams and background work for as long as there is a handle to it. Imports the transports
 //! `grpc` and `node_stream`, and what is below them. Does not know which configurations a node is in.
 
+mod aliases;
 mod channel;
 #[cfg(feature = "metrics")]
 mod sample;
@@ -19,6 +20,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tonic::Status;
 
+use aliases::AliasWatch;
 use straggler_tasks::StragglerTasks;
 
 use crate::call::{MessageOptions, Transport};
@@ -30,6 +32,7 @@ use crate::node_stream::{Carrier, NodeStream, StreamOptions};
 use crate::support::{Keep, RuntimeWatch, Tasks, debug_fields};
 use crate::telemetry;
 
+pub(crate) use aliases::{Aliases, same_server};
 pub use channel::NodeChannel;
 pub(crate) use shared::{Limits, Shared};
 
@@ -58,6 +61,7 @@ struct NodeParts {
     stream: NodeStream,
     message_streams: MessageStreams,
     keep_connected: bool,
+    _alias_watch: Option<Arc<AliasWatch>>,
 }
 
 impl Node {
@@ -87,6 +91,9 @@ impl Node {
             backoff: shared.backoff,
             reverse: shared.reverse.clone(),
         };
+        // A server does not dial its clients, so they have no aliases.
+        let aliases = shared.aliases.as_ref().filter(|_| carrier.is_none());
+        let alias_watch = aliases.map(|aliases| aliases.watch(&info, &link));
         let stream = NodeStream::new(
             Arc::clone(&info),
             link.clone(),
@@ -104,6 +111,7 @@ impl Node {
             stream,
             message_streams,
             keep_connected: shared.keep_connected,
+            _alias_watch: alias_watch,
         });
         #[cfg(feature = "metrics")]
         shared.messages.meter.watch(&inner);

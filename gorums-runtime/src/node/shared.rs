@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::aliases::Aliases;
 use crate::call::{MessageOptions, Transport};
 use crate::connection::Backoff;
 use crate::node_info::{Connections, Reports};
@@ -15,6 +16,8 @@ pub(crate) struct Shared {
     pub(crate) messages: Arc<MessageOptions>,
     pub(crate) reports: Reports,
     pub(crate) connections: Connections,
+    /// `None` if one server may count as several nodes.
+    pub(crate) aliases: Option<Aliases>,
     /// Whether node streams are opened at once and kept open.
     pub(crate) keep_connected: bool,
     pub(crate) transport: Transport,

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::identity::ServerId;
+
 /// When the messages arrived that are being delivered.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Arrival {
@@ -12,6 +14,8 @@ pub(crate) struct Arrival {
     pub(crate) at: Instant,
     /// Whether the latency of the next reply is measured. To measure each of many that arrive together would be felt.
     pub(crate) is_measured: bool,
+    /// The server at the other end of the stream, if it is known.
+    pub(crate) server: Option<ServerId>,
 }
 
 impl Arrival {

@@ -60,6 +60,7 @@ impl Carrier {
             silence: Silence::agreed(&HeaderMap::new()),
             is_extended: self.is_extended,
             may_be_followed: false,
+            server: None,
         })
     }
 }

@@ -194,6 +194,7 @@ impl Driver {
         let OpenedStream {
             messages,
             silence,
+            server,
             is_extended,
             may_be_followed,
         } = match opened {
@@ -219,6 +220,7 @@ impl Driver {
             stream,
             messages,
             silence,
+            server,
             opened,
             reverse,
             replied: false,

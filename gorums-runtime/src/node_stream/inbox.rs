@@ -10,6 +10,7 @@ use bytes::Bytes;
 use tonic::Status;
 
 use crate::call::{Held, MethodDescriptor, ReplyLimit};
+use crate::identity::ServerId;
 use crate::support::Mutex;
 use crate::wire::Payload;
 
@@ -60,6 +61,7 @@ pub(crate) enum Event {
     Reply {
         reply: Reply,
         latency: Option<Duration>,
+        server: Option<ServerId>,
     },
     /// The node has sent its last reply.
     End,
@@ -152,9 +154,10 @@ impl Inbox {
         index: usize,
         payload: Payload<'_>,
         latency: Option<Duration>,
+        server: Option<ServerId>,
     ) -> Option<Waker> {
         let mut state = self.state.lock();
-        state.unread.push(index, payload, latency);
+        state.unread.push(index, payload, latency, server);
         state.reader.take()
     }
 
@@ -168,6 +171,7 @@ impl Inbox {
         index: usize,
         payload: Payload<'_>,
         latency: Option<Duration>,
+        server: Option<ServerId>,
     ) -> Result<Option<Waker>, Status> {
         let (mut state, bytes) = (self.state.lock(), payload.bytes().len());
         if let Some(held) = state.held.get_mut(index) {
@@ -182,7 +186,7 @@ impl Inbox {
             }
             held.add(bytes);
         }
-        state.unread.push(index, payload, latency);
+        state.unread.push(index, payload, latency, server);
         Ok(state.reader.take())
     }
 
@@ -248,7 +252,13 @@ impl Mail {
     }
 
     #[inline]
-    fn push(&mut self, index: usize, payload: Payload<'_>, latency: Option<Duration>) {
+    fn push(
+        &mut self,
+        index: usize,
+        payload: Payload<'_>,
+        latency: Option<Duration>,
+        server: Option<ServerId>,
+    ) {
         let bytes = payload.bytes();
         let reply = match u32::try_from(self.bytes.len()) {
             Ok(begin) if bytes.len() <= COPIED => {
@@ -258,7 +268,11 @@ impl Mail {
             }
             _ => Reply::Shared(Box::new(payload.share())),
         };
-        let event = Event::Reply { reply, latency };
+        let event = Event::Reply {
+            reply,
+            latency,
+            server,
+        };
         // Node ids have 32 bits, so there are no more nodes than that.
         self.events.push_back((index as u32, event));
     }

@@ -15,6 +15,7 @@ use super::shared_pipeline::SharedPipeline;
 use super::silence::{self, Silence};
 use crate::call::{Deadline, MessageOptions, MessageSize};
 use crate::connection::{Link, send};
+use crate::identity::ServerId;
 use crate::status;
 use crate::support::Mutex;
 use crate::wire::{
@@ -39,6 +40,7 @@ pub(super) struct Opener {
 pub(super) struct OpenedStream {
     pub(super) messages: Messages,
     pub(super) silence: Silence,
+    pub(super) server: Option<ServerId>,
     /// Whether the node supports the extensions of the protocol.
     pub(super) is_extended: bool,
     /// Whether the next stream may be opened before this one has ended.
@@ -84,12 +86,12 @@ impl Opener {
             let follows = HeaderValue::from_static("1");
             request.headers_mut().insert(FOLLOWS, follows);
         }
-        let response = self
+        let mut response = self
             .within_patience(send(channel, request))
             .await
             .and_then(|response| response)
             .map_err(|status| self.refused(status))?;
-        self.link.check_answer(&response).map_err(fails)?;
+        let server = self.link.check_answer(&mut response).map_err(fails)?;
         let (head, body) = response.into_parts();
         if let Some(status) = status::failure(&head.headers) {
             return Err(self.refused(status));
@@ -99,6 +101,7 @@ impl Opener {
         Ok(OpenedStream {
             messages: Messages::new(body, self.options.max_message_size.most_on_stream()),
             silence,
+            server,
             is_extended: head.headers.contains_key(EXTENSIONS),
             may_be_followed: head.headers.contains_key(FOLLOWS),
         })

@@ -165,7 +165,7 @@ impl Request {
             return None;
         }
         let latency = arrival.measured(self.made);
-        woken.extend(inbox.push_reply(*index, message.payload(), latency));
+        woken.extend(inbox.push_reply(*index, message.payload(), latency, arrival.server));
         latency
     }
 
@@ -381,7 +381,7 @@ impl Pipeline {
             None if message.has(END) => Event::End,
             None => {
                 let latency = arrival.measured(request.made);
-                match inbox.push_one_reply(*index, message.payload(), latency) {
+                match inbox.push_one_reply(*index, message.payload(), latency, arrival.server) {
                     Ok(reader) => {
                         woken.extend(reader);
                         return Answer::Delivered;

@@ -13,6 +13,7 @@ use super::driver::Driver;
 use super::ending::Ending;
 use super::reverse::ReverseCalls;
 use super::silence::Silence;
+use crate::identity::ServerId;
 use crate::wire::{
     CANCEL, FROM_SERVER, Head, Messages, MethodName, Received, RpcStatus, StreamMessage,
     StreamNumber,
@@ -32,6 +33,7 @@ pub(super) struct Reader<'a> {
     pub(super) stream: StreamNumber,
     pub(super) messages: Messages,
     pub(super) silence: Silence,
+    pub(super) server: Option<ServerId>,
     /// When the stream began to take requests.
     pub(super) opened: Instant,
     /// The node's own calls, if it may make any.
@@ -98,6 +100,7 @@ impl Reader<'_> {
             opened: self.opened,
             at: messages.came(),
             is_measured: true,
+            server: self.server,
         };
         let measures_each = driver.info.observations.sees_each();
         while let Some(received) = messages.next()? {

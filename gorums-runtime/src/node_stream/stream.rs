@@ -46,6 +46,7 @@ impl NodeStream {
             opened: self.0.pipeline.lock().queue().opened().unwrap_or(at),
             at,
             is_measured: true,
+            server: None,
         };
         let mut woken = Vec::new();
         self.0.deliver(&reply, &arrival, &mut woken);

@@ -173,6 +173,7 @@ impl Replica {
             let answer = name_limit(answer.await, terms.max_message_size);
             let mut response = pace(&terms, peer, answer);
             terms.members.introduce(response.headers_mut());
+            terms.instance.add_to(response.headers_mut());
             Ok(response)
         })
     }

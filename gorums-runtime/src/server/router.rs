@@ -15,6 +15,7 @@ use super::replica_server::{Replica, ReplicaServer, ServiceName};
 use super::stream_shutdown::StreamShutdown;
 use crate::call::{MessageSize, Side};
 use crate::clients::Clients;
+use crate::identity::InstanceId;
 use crate::node_stream::ReverseServer;
 use crate::server::handler::{Interceptors, Members, ServerInterceptor, StreamLimits};
 use crate::server::node_stream::NodeStreams;
@@ -177,7 +178,9 @@ impl Router {
     ///
     /// A node stream lasts until its client ends it, and a tonic server that shuts down waits for that:
     /// [`stream_shutdown`](Self::stream_shutdown) ends the streams.
-    pub fn into_routes(self) -> Routes {
+    pub fn into_routes(mut self) -> Routes {
+        // Clones of a router are different servers.
+        self.streams.terms.instance = InstanceId::random();
         let terms = Arc::new(self.streams.terms.clone());
         let mut routes = self.routes;
         for (name, mut replica) in self.replicas {

@@ -129,6 +129,11 @@ pub(crate) fn shutdown_incomplete(error: &str) {
     tracing::warn!(target: TARGET, error, "shutdown_incomplete");
 }
 
+/// Warns that a node leads to the same server as another one. `error` names both.
+pub(crate) fn same_server(id: NodeId, error: &str) {
+    tracing::warn!(target: TARGET, { gorums.node.id = id.get(), error }, "nodes_share_server");
+}
+
 /// Emits the event that the id of the node at `address` follows from its name.
 pub(crate) fn unresolved(address: &str, why: &str) {
     tracing::warn!(

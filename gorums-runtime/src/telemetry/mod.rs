@@ -62,6 +62,9 @@
 //! A manager that [connects lazily](crate::ManagerBuilder::connect_lazy) emits an event of level `WARN` with the message
 //! `node_name_unresolved` for each node without an id whose name cannot be resolved.
 //!
+//! If two nodes of a manager lead to the same server, it emits an event of level `WARN` with the message `nodes_share_server` for
+//! each of them.
+//!
 //! A server whose client claims the id of a member that has a stream from another process emits an event of level
 //! `WARN` with the message `node_id_claimed_again` and the fields `gorums.node.id` and `error`, which names both processes,
 //! at most once a minute. The older process loses the id, tries again ever more rarely, and emits the same event.
@@ -112,7 +115,7 @@ pub(crate) use event::claim_refused;
 pub(crate) use event::{
     Throttle, accept_failed, blocked, claimed_again, connection_limit_reached, failed,
     handler_panicked, handshake_failed, kept_turn, micros, peer_connected, peer_lost, replied,
-    shows_replies, shutdown_incomplete, unresolved,
+    same_server, shows_replies, shutdown_incomplete, unresolved,
 };
 pub(crate) use span::{CallSpan, handler_failed, handler_span};
 

@@ -18,7 +18,7 @@ use super::diagnosis;
 use super::failure::TlsError;
 use super::proof::{Claimed, Proof};
 use super::rotating::RotatingCredentials;
-use crate::identity::NodeAddress;
+use crate::identity::{NodeAddress, ProvedIdentity};
 use crate::support::{BoxedConnection, Connection, Wrapped, Wrapper};
 
 /// How the connections to nodes are encrypted, and how nodes prove who they are.
@@ -38,7 +38,7 @@ pub(crate) enum Proves {
 }
 
 impl Dialled {
-    /// Shakes hands with `node`, which `connection` leads to at `address`.
+    /// Shakes hands with `node`, which `connection` leads to at `address`. Also returns the identity that it proved.
     ///
     /// # Errors
     ///
@@ -48,7 +48,7 @@ impl Dialled {
         connection: BoxedConnection,
         node: &NodeAddress,
         address: SocketAddr,
-    ) -> io::Result<BoxedConnection> {
+    ) -> io::Result<(BoxedConnection, ProvedIdentity)> {
         let credentials = self.credentials.current();
         let client = credentials.client().map_err(io::Error::other)?;
         let (id, host) = (node.id, node.host());
@@ -63,10 +63,22 @@ impl Dialled {
             stream,
             has_certificate,
         };
+        let certificate = connection.certificate();
+        let mut proved_id = None;
         if let Proves::Member(proof) = &self.proves {
-            connection.check(proof, Claimed { id, host })?;
+            let wrong_node = |why| failed(TlsError::WrongNode { why });
+            let certificate = certificate
+                .as_ref()
+                .map_err(|error| wrong_node(error.to_string()))?;
+            proof
+                .check(certificate, Claimed { id, host })
+                .map_err(wrong_node)?;
+            proved_id = proof.proves(certificate, id).then_some(id);
         }
-        Ok(Box::pin(Wrapped(connection)))
+        // Unlike the key, the names survive a renewal of the certificate.
+        let names = certificate.ok().map(|certificate| certificate.to_string());
+        let proved = ProvedIdentity::new((proved_id, names));
+        Ok((Box::pin(Wrapped(connection)), proved))
     }
 
     /// What a connection needs, and the name of the node at its other end.
@@ -124,14 +136,11 @@ struct Encrypted {
 }
 
 impl Encrypted {
-    /// Checks that the certificate of the other end proves that it is `member`.
-    fn check(&self, proof: &Proof, member: Claimed<'_>) -> io::Result<()> {
+    /// Parses the server's certificate.
+    fn certificate(&self) -> io::Result<PeerCertificate> {
         let (_, session) = self.stream.get_ref();
         let certificate = session.peer_certificates().and_then(<[_]>::first);
-        let certificate = PeerCertificate::parse(certificate.map_or(&[], |it| it))
-            .map_err(|error| error.to_string());
-        let proved = certificate.and_then(|it| proof.check(&it, member));
-        proved.map_err(|why| failed(TlsError::WrongNode { why }))
+        PeerCertificate::parse(certificate.map_or(&[], |it| it))
     }
 }
 

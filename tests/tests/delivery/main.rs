@@ -1,5 +1,6 @@
 //! Regression tests of the client's delivery guarantees.
 
+mod aliases;
 mod may_be_handled;
 mod one_way;
 mod shutdown;

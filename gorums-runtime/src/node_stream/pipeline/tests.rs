@@ -45,6 +45,7 @@ fn arrival() -> Arrival {
         opened: at,
         at,
         is_measured: true,
+        server: None,
     }
 }
 

@@ -8,6 +8,7 @@ use super::limits::StreamLimits;
 use super::members::Members;
 use super::peers::Peers;
 use crate::call::MessageSize;
+use crate::identity::InstanceId;
 use crate::metrics::ServerMeter;
 
 /// The terms on which a server handles calls, on both transports.
@@ -20,6 +21,7 @@ pub(crate) struct Terms {
     pub(crate) limits: StreamLimits,
     /// The size that requests and replies may have.
     pub(crate) max_message_size: MessageSize,
+    pub(crate) instance: InstanceId,
     pub(crate) members: Members,
     pub(crate) interceptors: Option<Interceptors>,
     pub(crate) meter: ServerMeter,

@@ -216,6 +216,7 @@ impl NodeStreams {
         let grpc = HeaderValue::from_static("application/grpc");
         headers.insert(http::header::CONTENT_TYPE, grpc);
         self.terms.members.introduce(headers);
+        self.terms.instance.add_to(headers);
         if opening.extended {
             headers.insert(EXTENSIONS, HeaderValue::from_static("1"));
         }

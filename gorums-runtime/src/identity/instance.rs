@@ -1,0 +1,66 @@
+//! Instance ids, by which a client recognises one server behind several addresses.
+
+use std::hash::{BuildHasher, Hash, RandomState};
+use std::num::NonZeroU64;
+use std::sync::LazyLock;
+
+use http::{HeaderMap, HeaderName, HeaderValue};
+
+const INSTANCE: HeaderName = HeaderName::from_static("gorums-instance");
+
+/// The random id that a server announces in its responses. The default announces none.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct InstanceId(Option<HeaderValue>);
+
+impl InstanceId {
+    pub(crate) fn random() -> Self {
+        let mut bytes = [0; 16];
+        if getrandom::fill(&mut bytes).is_err() {
+            return Self::default();
+        }
+        Self(
+            format!("{:032x}", u128::from_ne_bytes(bytes))
+                .try_into()
+                .ok(),
+        )
+    }
+
+    pub(crate) fn add_to(&self, headers: &mut HeaderMap) {
+        if let Some(id) = &self.0 {
+            headers.insert(INSTANCE, id.clone());
+        }
+    }
+}
+
+/// A digest of the identity that a server proved by TLS. The default stands for no proof.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+pub(crate) struct ProvedIdentity(u64);
+
+#[cfg(feature = "_tls-any")]
+impl ProvedIdentity {
+    pub(crate) fn new(identity: impl Hash) -> Self {
+        Self(digest(identity))
+    }
+}
+
+/// A client's key for a server: a digest of its instance id and of the identity that it proved.
+///
+/// A node can copy another's instance id but not its proof, so it cannot make the other's replies look like duplicates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ServerId(NonZeroU64);
+
+impl ServerId {
+    /// Takes the instance id out of a response's headers, so that a handler cannot forward it as its own.
+    pub(crate) fn take(headers: &mut HeaderMap, proved: ProvedIdentity) -> Option<Self> {
+        let instance = headers.remove(INSTANCE)?;
+        Some(Self(
+            NonZeroU64::MIN | digest((proved, instance.as_bytes())),
+        ))
+    }
+}
+
+/// Hashes with a secret key, so that a peer cannot construct a collision.
+fn digest(value: impl Hash) -> u64 {
+    static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+    KEY.hash_one(value)
+}
