@@ -9,13 +9,13 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::request_head::RequestHead;
-use super::responses::reply;
+use super::responses::{replies, reply};
 use crate::call::{Deadline, Receipt};
 use crate::connection::Link;
 use crate::node_info::NodeInfo;
 use crate::status::normalise;
 use crate::support::Mutex;
-use crate::wire::{CallNumber, Capacity, Frame, Queue, QueueBody};
+use crate::wire::{CallNumber, Capacity, FAILURES, Frame, Queue, QueueBody, RpcStatus};
 
 /// The number of streams kept open between calls. It stays below the 100 concurrent streams that HTTP/2 recommends that
 /// servers allow, so that a new stream never waits for an idle one.
@@ -166,12 +166,25 @@ impl StreamTask {
         }
     }
 
-    /// Waits for the server's reply, which it sends when it wants no more messages or there are none.
+    /// Reports the messages that fail at the server, until the server ends the stream.
     async fn answer(&self, link: &Link) -> Result<(), Status> {
         let MessageStream { head, queue, .. } = &*self.stream;
         let body = QueueBody::new(Arc::clone(queue), queue.stream());
         let (response, _) = head.send(link, Body::new(body)).await?;
-        reply(response, head).await.map(drop)
+        if !response.headers().contains_key(FAILURES) {
+            return reply(response, head).await.map(drop);
+        }
+        let (mut failures, mut failed) = (replies(response, head).await?, 0);
+        while let Some(failure) = failures.message().await? {
+            failed += 1;
+            match RpcStatus::decode_status(&failure) {
+                Ok(status) if failed <= self.stream.messages.load(Ordering::Relaxed) => {
+                    self.info.fail(Instant::now(), status);
+                }
+                _ => return Err(Status::internal("the node sent an invalid failure report")),
+            }
+        }
+        Ok(())
     }
 
     /// Fails the queued messages, and reports those that were sent as possibly lost.

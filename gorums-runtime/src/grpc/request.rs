@@ -40,7 +40,10 @@ impl EncodedRequest {
         message: &impl Message,
         options: &Arc<MessageOptions>,
     ) -> Self {
-        let head = RequestHead::new(envelope, Arc::clone(options));
+        let mut head = RequestHead::new(envelope, Arc::clone(options));
+        if envelope.method.streams_requests() {
+            head.request_failures();
+        }
         Self {
             frame: head.check().and_then(|()| frame(message, options)),
             head: Arc::new(head),

@@ -15,6 +15,7 @@ use crate::call::{Deadline, Envelope, GROUP, MessageOptions, MessageSize};
 use crate::connection::{Link, send};
 use crate::identity::ServerId;
 use crate::status::{check_headers, unavailable};
+use crate::wire::FAILURES;
 
 pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
@@ -63,6 +64,11 @@ impl RequestHead {
             deadline: envelope.deadline,
             options,
         }
+    }
+
+    /// Asks the server to report each failed message of a message stream.
+    pub(super) fn request_failures(&mut self) {
+        self.headers.insert(FAILURES, HeaderValue::from_static("1"));
     }
 
     /// Checks that servers accept the headers.

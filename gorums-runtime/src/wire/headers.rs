@@ -51,3 +51,7 @@ pub(crate) const KEEP_ALIVE: &str = "gorums-keep-alive";
 /// The entry of a message that tells a client which of its calls keeps the others waiting: the call's number, a space, and
 /// its service and method.
 pub(crate) const HELD_TURN: &str = "gorums-held-turn";
+
+/// The header that makes a plain gRPC stream of one-way messages report failures. If both ends send it, the response has
+/// a `google.rpc.Status` for each failed message instead of one reply.
+pub(crate) const FAILURES: &str = "gorums-failures";

@@ -283,6 +283,16 @@ impl RpcStatus {
         Ok(())
     }
 
+    /// Decodes the code and message of an encoded status.
+    pub(crate) fn decode_status(bytes: &[u8]) -> Result<Status, DecodeError> {
+        let mut status = Self::default();
+        status.read(bytes)?;
+        Ok(bounded(Status::new(
+            Code::from_i32(status.code),
+            status.message,
+        )))
+    }
+
     /// Converts `status` into its form on the wire, cut as over plain gRPC if it is long.
     pub(crate) fn of(status: &Status) -> Self {
         let shorter = shortened(status);

@@ -35,8 +35,8 @@ pub(crate) use entries::{Entries, MOST_ENTRIES, MOST_ENTRY_BYTES};
 pub(crate) use frame::Frame;
 pub(crate) use head::{CANCEL, END, Head, MethodName};
 pub(crate) use headers::{
-    ACCEPTED, CLIENT, EXTENSIONS, FLUSH, FLUSH_NAME, FOLLOWS, HELD_TURN, KEEP_ALIVE, MAX_FRAME,
-    PATH, SERVICE, STREAM, unread,
+    ACCEPTED, CLIENT, EXTENSIONS, FAILURES, FLUSH, FLUSH_NAME, FOLLOWS, HELD_TURN, KEEP_ALIVE,
+    MAX_FRAME, PATH, SERVICE, STREAM, unread,
 };
 pub(crate) use message::{RpcStatus, StreamMessage, replace_entries};
 pub(crate) use messages::Messages;

@@ -20,6 +20,7 @@ use super::plain::PlainHandler;
 use super::reply_sink::ReplySink;
 use crate::call::{AnyMessage, Method, MethodDescriptor};
 use crate::telemetry::handler_failed;
+use crate::wire::RpcStatus;
 
 /// The handlers of plain gRPC calls, by path.
 pub(crate) type PlainHandlers = HashMap<&'static str, (&'static MethodDescriptor, PlainHandler)>;
@@ -93,7 +94,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
             move |context, request| handle(replicas.clone(), context, function, (request,), Ok);
         let answering = with_one::<M, _, _>(handler.clone(), no_reply);
         let upload =
-            PlainHandler::ClientStreaming(Arc::new(move |context, input, interceptors| {
+            PlainHandler::OneWayStream(Arc::new(move |context, input, interceptors, failures| {
                 let (handler, interceptors) = (handler.clone(), interceptors.cloned());
                 async move {
                     let mut requests = input.decode::<M>();
@@ -102,7 +103,12 @@ impl<T: Send + Sync + 'static> Handlers<T> {
                         let handling =
                             within::<M, (), _>(interceptors, context, Ok(request), handler.clone());
                         // A handler that panics, or a message that is refused, must not lose the requests after it.
-                        let _ = guarded(&M::DESCRIPTOR, handling).await;
+                        if let Err(status) = guarded(&M::DESCRIPTOR, handling).await
+                            && let Some(failures) = &failures
+                        {
+                            // This fails only if the stream has ended, which the client reports.
+                            let _ = failures.send(RpcStatus::of(&status)).await;
+                        }
                     }
                     Ok(AnyMessage::new(M::Reply::default()))
                 }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::FutureExt;
 use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
+use http::HeaderValue;
 use tonic::body::Body;
 use tonic::codec::EnabledCompressionEncodings;
 use tonic::server::Grpc;
@@ -18,13 +19,14 @@ use super::context::Context;
 use super::interceptor::Interceptors;
 use super::peer::address;
 use super::read_ahead::ReadAhead;
-use super::reply_sink::{ReplyStream, ResponseSink};
+use super::reply_sink::{ReplySink, ReplyStream, ResponseSink};
 use super::requests::Requests;
 use super::terms::Terms;
 use crate::call::{AnyCodec, AnyMessage, MethodDescriptor};
 use crate::metrics::HandlerMeter;
 use crate::status::sendable;
 use crate::support::begin_large;
+use crate::wire::{FAILURES, RpcStatus};
 
 type Handled<T> = BoxFuture<'static, Result<T, Status>>;
 
@@ -33,6 +35,18 @@ type WithReply<I> =
     Arc<dyn Fn(Context, I, Option<&Interceptors>) -> Handled<AnyMessage> + Send + Sync>;
 type WithReplies<I> =
     Arc<dyn Fn(Context, I, Option<&Interceptors>, ResponseSink) -> Handled<()> + Send + Sync>;
+
+/// Handler of a stream of one-way messages. It reports failed messages to the sink, if there is one.
+type WithFailures = Arc<
+    dyn Fn(
+            Context,
+            Requests,
+            Option<&Interceptors>,
+            Option<ReplySink<RpcStatus>>,
+        ) -> Handled<AnyMessage>
+        + Send
+        + Sync,
+>;
 
 /// Options of a service's messages and handlers.
 #[derive(Clone, Copy, Debug, Default)]
@@ -50,6 +64,7 @@ pub(crate) enum PlainHandler {
     ServerStreaming(WithReplies<Bytes>),
     ClientStreaming(WithReply<Requests>),
     Bidirectional(WithReplies<Requests>),
+    OneWayStream(WithFailures),
 }
 
 impl PlainHandler {
@@ -113,6 +128,27 @@ impl PlainHandler {
                     })
                 });
                 async move { grpc.streaming(service, request).await }.boxed()
+            }
+            Self::OneWayStream(handle) if request.headers().contains_key(FAILURES) => {
+                let reporting =
+                    Self::Bidirectional(Arc::new(move |context, requests, around, sink| {
+                        handle(context, requests, around, Some(sink.into()))
+                            .map_ok(drop)
+                            .boxed()
+                    }));
+                let response = reporting.answer(method, request, options, terms);
+                Box::pin(response.map(|mut response| {
+                    response
+                        .headers_mut()
+                        .insert(FAILURES, HeaderValue::from_static("1"));
+                    response
+                }))
+            }
+            Self::OneWayStream(handle) => {
+                let standard = Self::ClientStreaming(Arc::new(move |context, requests, around| {
+                    handle(context, requests, around, None)
+                }));
+                standard.answer(method, request, options, terms)
             }
         }
     }
