@@ -9,9 +9,8 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use self::connection::{Connection, Path};
+use self::connection::{Connection, Path, Shared};
 pub use self::socket::Socket;
-use crate::support::Mutex;
 
 /// A simulated link between two hosts, with a rate and a delay in each direction. Clones refer to the same link.
 ///
@@ -46,16 +45,6 @@ pub struct Link {
     shared: Arc<Shared>,
     /// The index of the host from which this handle connects: 0, or 1 if it is reversed.
     near: usize,
-}
-
-/// Lock order: `connections`, then a connection, then `paths`.
-#[derive(Default)]
-struct Shared {
-    connections: Mutex<Vec<Weak<Mutex<Connection>>>>,
-    /// Both directions, indexed by the sending host.
-    paths: Mutex<[Path; 2]>,
-    /// Seeds the sockets, if they split reads and writes.
-    splits: Mutex<Option<fastrand::Rng>>,
 }
 
 impl Link {

@@ -3,14 +3,13 @@
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use tokio::time::{Instant, sleep};
 
-use super::Shared;
 use crate::support::Mutex;
 
 /// The resolution of tokio's timers. Senders work this far ahead, so that a busy link is never idle.
@@ -20,6 +19,16 @@ const MIN_SEGMENT_BYTES: usize = 1500;
 
 /// Replaces the bandwidth-delay product if the rate is unlimited.
 const MAX_IN_FLIGHT_BYTES: usize = 4 << 20;
+
+/// The state of a link. Lock order: `connections`, then a connection, then `paths`.
+#[derive(Default)]
+pub(super) struct Shared {
+    pub(super) connections: Mutex<Vec<Weak<Mutex<Connection>>>>,
+    /// Both directions, indexed by the sending host.
+    pub(super) paths: Mutex<[Path; 2]>,
+    /// Seeds the sockets, if they split reads and writes.
+    pub(super) splits: Mutex<Option<fastrand::Rng>>,
+}
 
 /// One direction of a link, shared by its connections.
 #[derive(Debug)]

@@ -11,8 +11,7 @@ use bytes::Buf;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tonic::transport::server::{Connected, TcpConnectInfo};
 
-use super::Shared;
-use super::connection::Connection;
+use super::connection::{Connection, Shared};
 use crate::support::Mutex;
 
 /// One end of a connection over a [`Link`](super::Link).
