@@ -139,6 +139,7 @@ impl Dial {
             let mut head_start = Box::pin(sleep(HEAD_START));
             while !racing.is_empty() {
                 let (address, outcome) = tokio::select! {
+                    biased;
                     Some(outcome) = racing.next() => outcome,
                     () = &mut head_start, if !is_last => break,
                 };

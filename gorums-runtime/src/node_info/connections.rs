@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
 
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tonic::Status;
 
 use crate::identity::NodeId;
@@ -28,6 +28,8 @@ pub(super) struct Table {
     pub(super) rows: BTreeMap<NodeId, Row>,
     /// Counts all changes of all rows.
     pub(super) clock: u64,
+    /// Wakes listeners in a fixed order, which simulations rely on. `watch` alone wakes them in random order.
+    pub(super) listeners: Arc<Notify>,
 }
 
 impl Table {
@@ -37,6 +39,7 @@ impl Table {
     }
 
     fn tick(&mut self) -> u64 {
+        self.listeners.notify_waiters();
         self.clock += 1;
         self.clock
     }
@@ -72,6 +75,7 @@ impl Connections {
             reason,
             rows: BTreeMap::new(),
             clock: 0,
+            listeners: Arc::default(),
         })))
     }
 
@@ -166,7 +170,12 @@ impl ConnectionRow {
     /// Changes the row, and notifies listeners if the node was connected or disconnected by that.
     fn change(&self, change: impl FnOnce(&mut Row)) {
         self.connections.0.send_if_modified(|table| {
-            let Table { rows, clock, .. } = table;
+            let Table {
+                rows,
+                clock,
+                listeners,
+                ..
+            } = table;
             let Some(row) = rows.get_mut(&self.id).filter(|row| self.is(row)) else {
                 return false;
             };
@@ -174,6 +183,7 @@ impl ConnectionRow {
             change(row);
             let has_changed = row.is_connected != was_connected;
             if has_changed {
+                listeners.notify_waiters();
                 *clock += 1;
                 row.changed = *clock;
                 row.since = SystemTime::now();

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::SystemTime;
 
@@ -168,7 +169,10 @@ impl Connectivity {
             if condition(&connected) {
                 return Ok(());
             }
+            let listeners = Arc::clone(&table.borrow().listeners);
             tokio::select! {
+                biased;
+                () = listeners.notified() => {}
                 () = self.closed.cancelled() => return Err(Closed),
                 changed = table.changed() => changed.map_err(|_| Closed)?,
             }
@@ -239,7 +243,10 @@ impl Listener {
             if is_closed && !any_connected {
                 return None;
             }
+            let listeners = Arc::clone(&self.table.borrow().listeners);
             tokio::select! {
+                biased;
+                () = listeners.notified() => {}
                 changed = self.table.changed() => changed.ok()?,
                 () = self.closed.cancelled(), if !is_closed => {}
             }

@@ -123,6 +123,7 @@ impl Driver {
                 self.failures.until_next_attempt().await;
             };
             tokio::select! {
+                biased;
                 () = wait => {}
                 () = self.moved.notified() => continue,
                 () = self.hurried.notified() => continue,

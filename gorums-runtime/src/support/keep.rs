@@ -51,6 +51,7 @@ impl RuntimeWatch {
         let closed = tasks.closed().clone();
         tasks.runtime().spawn(async move {
             tokio::select! {
+                biased;
                 _ = dropped => {}
                 () = closed.cancelled() => {}
             }

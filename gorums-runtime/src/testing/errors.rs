@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tonic::Status;
 
-use super::replicas::address;
+use super::network::address;
 use crate::call::{Method, Replies};
 use crate::identity::NodeId;
 use crate::node_info::NodeError;
@@ -24,8 +24,7 @@ pub fn node_error(node: NodeId, status: Status) -> NodeError {
     NodeError::new(node, Arc::from(address(node).to_string()), status)
 }
 
-/// Creates the error of a quorum call of `M` that got this number of `replies` and these `errors`, for a mock to
-/// return.
+/// Creates a quorum call error for method `M` from a reply count and node errors.
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -47,8 +46,7 @@ pub fn quorum_call_error<M: Method>(
     QuorumCallError::new(M::DESCRIPTOR.full_name(), kind.into(), replies, errors).with_contacted(0)
 }
 
-/// Creates the error of a quorum call of `M` that got these `replies` and `errors`, and no answer from the nodes of
-/// `unanswered`, for a mock to return.
+/// Creates a quorum call error for method `M` from the replies, the node errors and the nodes that did not answer.
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -76,8 +74,7 @@ pub fn undecided_call<M: Method>(
     quorum_call_error::<M>(kind, replies.len(), errors).with_answers(replied, replies, unanswered)
 }
 
-/// Creates the error of a multicast of `M` to this number of `nodes` that failed on those of `errors`, for a mock to
-/// return.
+/// Creates a multicast error for method `M` from the number of target nodes and the errors of the nodes that failed.
 ///
 /// ```
 /// # mod one_way { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/one_way.rs")); }

@@ -1,4 +1,4 @@
-//! Correctables whose levels a test sets.
+//! Mock correctables.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use crate::correctable::{Correctable, Correction, Progress};
 use crate::quorum_call::QuorumCallError;
 
-/// Creates a correctable without a call, for a mock to return, and the handle that sets its levels.
+/// Creates a mock correctable and the handle that sets its levels.
 ///
 /// ```
 /// use gorums_runtime::{Correction, testing};
@@ -27,7 +27,7 @@ pub fn correctable<T>() -> (Levels<T>, Correctable<T>) {
     (Levels(progress), correctable)
 }
 
-/// Sets the levels of a correctable that has no call. [`correctable`] creates it.
+/// The handle that controls a mock correctable, created by [`correctable`].
 ///
 /// If it is dropped before the last level, the correctable ends with the error `Closed`.
 pub struct Levels<T>(watch::Sender<Progress<T>>);
@@ -44,7 +44,7 @@ impl<T> Levels<T> {
         });
     }
 
-    /// Ends the correctable with an error, unless it has ended.
+    /// Fails the correctable, unless it has already ended.
     pub fn fail(&self, error: QuorumCallError) {
         self.0.send_modify(|progress| {
             progress.end.get_or_insert(Err(error));

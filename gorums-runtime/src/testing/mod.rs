@@ -1,9 +1,9 @@
-//! For tests of your own code: replies to pass to a quorum function, in-memory replicas, and results for mocks to
-//! return.
+//! Test utilities: in-memory replicas and clusters, simulated links, replies for quorum functions, and results for
+//! mocks.
 //!
-//! Code can be tested without replicas if it is generic over the service's calls. With the option `calls_trait`, the
-//! generator writes a trait for these, such as `OneWayCalls` for the service `OneWay`. A mock implements the calls that a
-//! test needs, and any other panics; the functions of this module create errors and correctables.
+//! To test code without replicas, make it generic over the service's calls. With the option `calls_trait`, the
+//! generator emits a trait for them, such as `OneWayCalls` for the service `OneWay`. A mock implements the calls that
+//! the test needs; the others panic. This module creates the errors and correctables that a mock returns.
 //!
 //! ```
 //! # mod one_way { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/one_way.rs")); }
@@ -30,8 +30,8 @@
 //! # });
 //! ```
 //!
-//! Code under test sets options through the trait, with `with_options`. A mock that is given options returns a mock that
-//! knows them, and asserts on what their functions return whose names begin with `get_`:
+//! Code under test sets options with the trait's `with_options`. A mock can store the options and inspect them with
+//! getters such as [`timeout_if_set`](crate::CallOptions::timeout_if_set):
 //!
 //! ```
 //! # mod one_way { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/one_way.rs")); }
@@ -68,13 +68,10 @@
 //! # });
 //! ```
 
-// Owns the replicas, correctables and errors that tests create. May import every folder, because none imports it. Does
-// not know generated code: the service and its replicas are type parameters.
-
-mod cables;
 mod errors;
 mod levels;
 mod link;
+mod network;
 mod replicas;
 mod systems;
 
@@ -82,12 +79,12 @@ pub use errors::{multicast_error, node_error, quorum_call_error, undecided_call}
 pub use levels::{Levels, correctable};
 pub use link::{Link, Socket};
 pub use replicas::{Replicas, replicas};
-pub use systems::{Systems, systems, systems_with};
+pub use systems::{Systems, systems, systems_on, systems_with};
 
 use crate::call::Replies;
 use crate::identity::NodeId;
 
-/// Creates the replies `messages` from the nodes 1, 2, 3 and so on, to pass to a quorum function.
+/// Wraps `messages` as replies from the nodes 1, 2, 3 and so on, for testing a quorum function.
 ///
 /// ```
 /// use gorums_runtime::quorum::Quorums;

@@ -1,29 +1,19 @@
 //! In-memory replicas.
 
-use std::collections::HashMap;
-use std::convert::Infallible;
+use std::collections::BTreeMap;
 use std::fmt;
-use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::Arc;
 
-use futures::stream::unfold;
-use tokio::io::DuplexStream;
-use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 
+use super::network::Network;
 use crate::configuration::Configuration;
 use crate::identity::NodeId;
 use crate::manager::{Manager, ManagerError};
 use crate::server::server::Server;
 use crate::server::{Router, Servable};
-use crate::support::Mutex;
 
-/// The bytes that a connection buffers until its receiver reads them.
-const CONNECTION_BUFFER: usize = 64 * 1024;
-
-/// Starts `n` in-memory replicas with the ids 1 to `n`; `replica` makes each of them. The manager connects to a replica
-/// when it is first called. The replicas serve until the returned value is dropped.
+/// Starts `n` in-memory replicas with the ids 1 to `n`, each created by `replica`. The manager connects to a replica on
+/// the first call. The replicas serve until the returned value is dropped.
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -41,7 +31,7 @@ const CONNECTION_BUFFER: usize = 64 * 1024;
 ///
 /// # Errors
 ///
-/// If `n` is 0.
+/// See [`ManagerBuilder::connect_lazy`](crate::ManagerBuilder::connect_lazy).
 ///
 /// # Panics
 ///
@@ -50,26 +40,26 @@ pub async fn replicas<R: Servable<Router>>(
     n: u32,
     mut replica: impl FnMut(NodeId) -> R,
 ) -> Result<Replicas, ManagerError> {
-    let hosts = Hosts::default();
-    let mut manager = Manager::builder().connector({
-        let hosts = hosts.clone();
-        move |address| std::future::ready(hosts.connect(address))
-    });
+    let network = Network::new();
+    let mut replicas = Replicas {
+        manager: network.client(NodeId::new(0), n).connect_lazy().await?,
+        network,
+        servers: BTreeMap::new(),
+    };
     for id in (1..=n).map(NodeId::new) {
-        let address = address(id);
-        hosts.serve(address, Server::new(replica(id)));
-        manager = manager.node(id, address.to_string());
+        let server = Server::new(replica(id));
+        let incoming = replicas.network.listen(id);
+        let task = tokio::spawn(server.serve_connections(incoming, std::future::pending()));
+        replicas.servers.insert(id, task.abort_handle());
     }
-    Ok(Replicas {
-        manager: manager.connect_lazy().await?,
-        hosts,
-    })
+    Ok(replicas)
 }
 
-/// In-memory replicas. [`replicas`] starts them.
+/// In-memory replicas, started by [`replicas`].
 pub struct Replicas {
     manager: Manager,
-    hosts: Hosts,
+    network: Network,
+    servers: BTreeMap<NodeId, AbortHandle>,
 }
 
 impl Replicas {
@@ -86,13 +76,18 @@ impl Replicas {
     /// Stops a replica as if its machine had failed: its connections break, and it refuses new ones. Does nothing if
     /// there is no such replica.
     pub fn stop(&self, id: NodeId) {
-        self.hosts.stop(address(id));
+        if let Some(server) = self.servers.get(&id) {
+            server.abort();
+            self.network.disconnect(id);
+        }
     }
 }
 
 impl Drop for Replicas {
     fn drop(&mut self) {
-        self.hosts.stop_all();
+        for &id in self.servers.keys() {
+            self.stop(id);
+        }
     }
 }
 
@@ -101,72 +96,5 @@ impl fmt::Debug for Replicas {
         f.debug_tuple("Replicas")
             .field(&self.manager.configuration())
             .finish()
-    }
-}
-
-/// Returns the address of a replica, which no real machine has.
-pub(super) fn address(id: NodeId) -> SocketAddr {
-    // Class E addresses are reserved, and no network routes them.
-    let ip = Ipv4Addr::from_bits(Ipv4Addr::new(240, 0, 0, 0).to_bits() | id.get());
-    SocketAddr::new(IpAddr::V4(ip), 1)
-}
-
-/// Returns the replica that has the address.
-pub(super) fn id_at(address: SocketAddr) -> Option<NodeId> {
-    match address.ip() {
-        IpAddr::V4(ip) => Some(NodeId::new(ip.to_bits() & 0x0fff_ffff)),
-        IpAddr::V6(_) => None,
-    }
-}
-
-/// The running replicas, by their addresses.
-#[derive(Clone, Default)]
-struct Hosts(Arc<Mutex<HashMap<SocketAddr, Host>>>);
-
-struct Host {
-    accept: mpsc::UnboundedSender<DuplexStream>,
-    server: AbortHandle,
-}
-
-impl Hosts {
-    fn serve(&self, address: SocketAddr, server: Server) {
-        let (accept, accepted) = mpsc::unbounded_channel();
-        let incoming = unfold(accepted, |mut accepted| async move {
-            let connection = accepted.recv().await?;
-            Some((Ok::<_, Infallible>(connection), accepted))
-        });
-        let serving = tokio::spawn(async move {
-            // An in-memory server has no address that could be in use.
-            let _ = server
-                .serve_connections(incoming, std::future::pending())
-                .await;
-        });
-        let host = Host {
-            accept,
-            server: serving.abort_handle(),
-        };
-        self.0.lock().insert(address, host);
-    }
-
-    fn connect(&self, address: SocketAddr) -> io::Result<DuplexStream> {
-        let (client, server) = tokio::io::duplex(CONNECTION_BUFFER);
-        self.0
-            .lock()
-            .get(&address)
-            .and_then(|host| host.accept.send(server).ok())
-            .map(|()| client)
-            .ok_or_else(|| io::ErrorKind::ConnectionRefused.into())
-    }
-
-    fn stop(&self, address: SocketAddr) {
-        if let Some(host) = self.0.lock().remove(&address) {
-            host.server.abort();
-        }
-    }
-
-    fn stop_all(&self) {
-        for (_, host) in self.0.lock().drain() {
-            host.server.abort();
-        }
     }
 }

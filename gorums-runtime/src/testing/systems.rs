@@ -1,32 +1,26 @@
-//! In-memory systems of peers.
+//! In-memory clusters.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::fmt;
-use std::io;
-use std::net::SocketAddr;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::io::DuplexStream;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::UnboundedReceiverStream;
-use tokio_util::sync::CancellationToken;
+use tokio::runtime::Handle;
 
-use super::cables::Cables;
-use super::replicas::{address, id_at};
+use super::network::{Network, address};
 use crate::identity::NodeId;
-use crate::manager::{Manager, ManagerBuilder};
+use crate::manager::ManagerBuilder;
 use crate::server::Servable;
 use crate::server::server::Server;
 use crate::support::Mutex;
 use crate::system::{RunningSystem, System, SystemBuilder, SystemError};
 
-/// Starts `n` systems in memory with the ids 1 to `n`, all members of one another. `replica` makes the services of
-/// each, given the system, which has the configuration of all members.
+/// Starts an in-memory cluster of `n` systems with the ids 1 to `n`. `replica` creates the services of each system.
 ///
-/// The network between them can be [cut](Systems::cut) and [slowed](Systems::slow), and each of them
-/// [killed](Systems::kill) and [started](Systems::start) again. Under tokio's paused time, a test takes no longer than its
-/// work.
+/// A test can [cut](Systems::cut) and [delay](Systems::slow) links, and [kill](Systems::kill) and
+/// [restart](Systems::start) systems. With tokio's clock paused, delays and timeouts take no real time.
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -62,7 +56,7 @@ pub async fn systems<S: Servable<Server>>(
     systems_with(n, |_, builder| builder, replica).await
 }
 
-/// Like [`systems`], with options: `configure` gets the id and the builder of each system.
+/// Like [`systems`], but lets `configure` set options on the builder of each system.
 ///
 /// # Errors
 ///
@@ -76,11 +70,25 @@ pub async fn systems_with<S: Servable<Server>>(
     configure: impl Fn(NodeId, SystemBuilder) -> SystemBuilder + Send + Sync + 'static,
     replica: impl Fn(&System) -> S + Send + Sync + 'static,
 ) -> Result<Systems, SystemError> {
+    systems_on(n, |_| None, configure, replica).await
+}
+
+/// Like [`systems_with`], but spawns each system's tasks on the runtime that `runtime` returns at each start. The handle
+/// is dropped when the system is killed or stopped. Used by `gorums-faults`.
+#[doc(hidden)]
+pub async fn systems_on<S: Servable<Server>>(
+    n: u32,
+    runtime: fn(NodeId) -> Option<Arc<Handle>>,
+    configure: impl Fn(NodeId, SystemBuilder) -> SystemBuilder + Send + Sync + 'static,
+    replica: impl Fn(&System) -> S + Send + Sync + 'static,
+) -> Result<Systems, SystemError> {
     let systems = Systems {
+        runtime,
         n,
         configure: Box::new(configure),
         replica: Box::new(move |system| replica(system).into_service()),
-        network: Network::default(),
+        network: Network::new(),
+        hosts: Mutex::default(),
     };
     for id in systems.ids() {
         systems.start(id).await?;
@@ -98,12 +106,20 @@ type Configure = dyn Fn(NodeId, SystemBuilder) -> SystemBuilder + Send + Sync;
 
 type Replica = dyn Fn(&System) -> Server + Send + Sync;
 
-/// In-memory systems of peers. [`systems`] starts them. Dropping them kills all.
+/// An in-memory cluster, started by [`systems`]. Dropping it kills all its systems.
 pub struct Systems {
     n: u32,
     configure: Box<Configure>,
     replica: Box<Replica>,
+    runtime: fn(NodeId) -> Option<Arc<Handle>>,
     network: Network,
+    hosts: Mutex<BTreeMap<NodeId, Host>>,
+}
+
+struct Host {
+    system: System,
+    running: RunningSystem,
+    _runtime: Option<Arc<Handle>>,
 }
 
 impl Systems {
@@ -116,16 +132,16 @@ impl Systems {
     ///
     /// # Panics
     ///
-    /// If there is no such system, or it does not run.
+    /// If the system does not exist or is not running.
     pub fn system(&self, id: NodeId) -> System {
-        let hosts = self.network.hosts.lock();
+        let hosts = self.hosts.lock();
         let host = hosts.get(&id);
-        let host = host.unwrap_or_else(|| panic!("the system {id} does not run"));
+        let host = host.unwrap_or_else(|| panic!("system {id} is not running"));
         host.system.clone()
     }
 
-    /// Sets up a manager of all systems that is on the simulated network, but is none of them: a client. Its links are
-    /// [cut](Self::cut) and [slowed](Self::slow) by `id`, which must not be that of a system.
+    /// Returns a builder for a client's manager, whose nodes are all the systems. `id` identifies the client in
+    /// [`cut`](Self::cut) and [`slow`](Self::slow).
     ///
     /// ```
     /// # async fn example(systems: gorums_runtime::testing::Systems) -> Result<(), Box<dyn std::error::Error>> {
@@ -140,80 +156,75 @@ impl Systems {
     ///
     /// # Panics
     ///
-    /// If `id` is that of a system.
+    /// If `id` belongs to a system.
     pub fn client(&self, id: NodeId) -> ManagerBuilder {
         assert!(
             self.ids().all(|system| system != id),
             "{id} is the id of a system"
         );
-        let network = self.network.clone();
-        let connects = Manager::builder().connector(move |address| {
-            let lasts = CancellationToken::new();
-            network.clone().connect(id, lasts, address)
-        });
-        self.ids().fold(connects, |manager, id| {
-            manager.node(id, address(id).to_string())
-        })
+        self.network.client(id, self.n)
     }
 
-    /// Starts a system that was killed or stopped, with a replica made anew. Does nothing if it runs.
+    /// Restarts a killed or stopped system with a new replica. Does nothing if the system is running.
     ///
     /// # Errors
     ///
     /// If an option is not valid.
     pub async fn start(&self, id: NodeId) -> Result<(), SystemError> {
-        if self.network.hosts.lock().contains_key(&id) {
+        if self.hosts.lock().contains_key(&id) {
             return Ok(());
         }
-        let members = self.ids().map(|id| (id, address(id).to_string()));
-        let network = self.network.clone();
-        let killed = CancellationToken::new();
-        let end = killed.clone();
-        let builder = System::builder(id, members).manager(|manager| {
-            manager.connector(move |address| network.clone().connect(id, end.clone(), address))
+        let runtime = (self.runtime)(id);
+        let mut starting = pin!(async {
+            let members = self.ids().map(|id| (id, address(id).to_string()));
+            let builder =
+                System::builder(id, members).manager(|manager| self.network.attach(id, manager));
+            let system = (self.configure)(id, builder)
+                .accept(self.network.listen(id))
+                .await?;
+            let running = system.serve((self.replica)(&system))?;
+            Ok::<_, SystemError>(Host {
+                system,
+                running,
+                _runtime: runtime.clone(),
+            })
         });
-        let (accept, accepted) = mpsc::unbounded_channel();
-        let system = (self.configure)(id, builder)
-            .accept(UnboundedReceiverStream::new(accepted))
-            .await?;
-        let running = system.serve((self.replica)(&system))?;
-        let host = Host {
-            system,
-            running,
-            accept,
-            killed,
-        };
-        self.network.hosts.lock().insert(id, host);
+        let host = poll_fn(|cx| {
+            let _runtime = runtime.as_deref().map(Handle::enter);
+            starting.as_mut().poll(cx)
+        })
+        .await?;
+        self.hosts.lock().insert(id, host);
         Ok(())
     }
 
-    /// Ends a system as if its machine had failed: its connections break, and new ones to it are refused. Handlers that
-    /// are running go on, but nobody gets their replies. Does nothing if it does not run.
+    /// Kills a system: its connections are reset, and new connections to it are refused. Running handlers and tasks
+    /// that the replica spawned continue, but cannot send anything; `gorums_faults::Cluster` also ends those. Does
+    /// nothing if the system is not running.
     pub fn kill(&self, id: NodeId) {
-        if let Some(host) = self.network.hosts.lock().remove(&id) {
-            host.killed.cancel();
+        if let Some(host) = self.hosts.lock().remove(&id) {
+            self.network.disconnect(id);
             host.running.abort();
         }
     }
 
-    /// Stops a system as [`RunningSystem::stop`] does. Does nothing if it does not run.
+    /// Stops a system gracefully, as [`RunningSystem::stop`] does. Does nothing if the system is not running.
     ///
     /// # Errors
     ///
     /// If its server failed.
     pub async fn stop(&self, id: NodeId) -> Result<(), SystemError> {
-        let host = self.network.hosts.lock().remove(&id);
+        let host = self.hosts.lock().remove(&id);
         match host {
             Some(host) => host.running.stop().await,
             None => Ok(()),
         }
     }
 
-    /// Cuts the link from one system to another: nothing that `from` sends reaches `to`. What `to` sends still arrives.
-    /// New connections between the two cannot be made, in either direction.
+    /// Cuts a link in one direction: data from `from` to `to` is held until [`heal`](Self::heal). Data in the other
+    /// direction still arrives. Neither host can open a new connection to the other.
     pub fn cut(&self, from: NodeId, to: NodeId) {
-        let cables = &self.network.cables;
-        cables.change((from, to), |cable| cable.is_cut = true);
+        self.network.link(from, to).set_paused(true);
     }
 
     /// Cuts a system off from all others, in both directions.
@@ -232,27 +243,26 @@ impl Systems {
         }
     }
 
-    /// Delays what travels from one system to another by `delay`.
+    /// Sets the one-way delay from one host to another.
     pub fn slow(&self, from: NodeId, to: NodeId, delay: Duration) {
-        let cables = &self.network.cables;
-        cables.change((from, to), |cable| cable.delay = delay);
+        self.network.link(from, to).set_delay(delay);
     }
 
-    /// Mends all links: none is cut or slow any more. Bytes that were held arrive.
+    /// Removes all cuts and delays. Data that was held is delivered.
     pub fn heal(&self) {
-        self.network.cables.heal();
+        self.network.heal();
     }
 
-    /// Waits until each system that runs is connected to all that run.
+    /// Waits until all running systems are connected to each other.
     pub async fn connected(&self) {
         let running: Vec<System> = {
-            let hosts = self.network.hosts.lock();
+            let hosts = self.hosts.lock();
             hosts.values().map(|host| host.system.clone()).collect()
         };
         let ids: Vec<NodeId> = running.iter().map(System::id).collect();
         for system in running {
             let connectivity = system.connectivity();
-            // A system that is killed meanwhile need not be waited for.
+            // An error means that the system was killed in the meantime.
             let _ = connectivity
                 .wait_until(|connected| ids.iter().all(|id| connected.contains(id)))
                 .await;
@@ -270,56 +280,10 @@ impl Drop for Systems {
 
 impl fmt::Debug for Systems {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let hosts = self.network.hosts.lock();
+        let hosts = self.hosts.lock();
         f.debug_struct("Systems")
             .field("n", &self.n)
             .field("running", &hosts.keys().collect::<Vec<_>>())
             .finish_non_exhaustive()
-    }
-}
-
-/// The hosts that run, and the links between them.
-#[derive(Clone, Default)]
-struct Network {
-    hosts: Arc<Mutex<HashMap<NodeId, Host>>>,
-    cables: Cables,
-}
-
-struct Host {
-    system: System,
-    running: RunningSystem,
-    accept: mpsc::UnboundedSender<io::Result<DuplexStream>>,
-    /// Cancelled when the host fails, which breaks its connections.
-    killed: CancellationToken,
-}
-
-impl Network {
-    /// Connects the host `from`, until it is `killed`, to the one at `address`.
-    async fn connect(
-        self,
-        from: NodeId,
-        killed: CancellationToken,
-        address: SocketAddr,
-    ) -> io::Result<DuplexStream> {
-        let to = id_at(address).ok_or(io::ErrorKind::AddrNotAvailable)?;
-        self.cables.open(&[(from, to), (to, from)]).await;
-        let (client, server, carrying) = self.cables.connection((from, to));
-        let other_killed = {
-            let hosts = self.hosts.lock();
-            let host = hosts.get(&to).ok_or(io::ErrorKind::ConnectionRefused)?;
-            let sent = host.accept.send(Ok(server));
-            sent.map_err(|_| io::ErrorKind::ConnectionRefused)?;
-            host.killed.clone()
-        };
-        tokio::spawn(async move {
-            tokio::select! {
-                // In this order, so that nothing arrives once a host has failed.
-                biased;
-                () = killed.cancelled() => {}
-                () = other_killed.cancelled() => {}
-                () = carrying => {}
-            }
-        });
-        Ok(client)
     }
 }

@@ -1,0 +1,121 @@
+//! The in-memory network under [`Replicas`](super::Replicas) and [`Systems`](super::Systems).
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::sync::{Notify, mpsc};
+use tokio_stream::wrappers::UnboundedReceiverStream;
+
+use super::link::{Link, Socket};
+use crate::identity::NodeId;
+use crate::manager::{Manager, ManagerBuilder};
+use crate::support::Mutex;
+
+/// The class E range, which is reserved and never routed.
+const ADDRESS_PREFIX: u32 = 0xf000_0000;
+
+/// Returns the address of an in-memory host.
+pub(super) fn address(id: NodeId) -> SocketAddr {
+    (Ipv4Addr::from_bits(ADDRESS_PREFIX | id.get()), 1).into()
+}
+
+/// Listening hosts, and a [`Link`] between each pair of hosts. Clones refer to the same network.
+#[derive(Clone)]
+pub(super) struct Network(Arc<Shared>);
+
+/// Lock order: `listeners`, then `links`.
+struct Shared {
+    listeners: Mutex<BTreeMap<NodeId, mpsc::UnboundedSender<io::Result<Socket>>>>,
+    /// Keyed by the lower id, then the higher id.
+    links: Mutex<BTreeMap<(NodeId, NodeId), Link>>,
+    healed: Notify,
+    /// Runs the links, so that they share one clock and outlive the runtimes of hosts.
+    runtime: Handle,
+}
+
+impl Network {
+    pub(super) fn new() -> Self {
+        Self(Arc::new(Shared {
+            listeners: Mutex::default(),
+            links: Mutex::default(),
+            healed: Notify::new(),
+            runtime: Handle::current(),
+        }))
+    }
+
+    /// Returns the incoming connections of host `id`.
+    pub(super) fn listen(&self, id: NodeId) -> UnboundedReceiverStream<io::Result<Socket>> {
+        let (listener, incoming) = mpsc::unbounded_channel();
+        self.0.listeners.lock().insert(id, listener);
+        UnboundedReceiverStream::new(incoming)
+    }
+
+    /// Resets the connections of host `id`, and refuses new connections to it.
+    pub(super) fn disconnect(&self, id: NodeId) {
+        self.0.listeners.lock().remove(&id);
+        for (&(low, high), link) in self.0.links.lock().iter() {
+            if low == id || high == id {
+                link.reset();
+            }
+        }
+    }
+
+    /// Returns the link between two hosts, with `from` as its near host.
+    pub(super) fn link(&self, from: NodeId, to: NodeId) -> Link {
+        if from > to {
+            return self.link(to, from).reversed();
+        }
+        self.0.links.lock().entry((from, to)).or_default().clone()
+    }
+
+    /// Resumes all links and removes their delays.
+    pub(super) fn heal(&self) {
+        for link in self.0.links.lock().values() {
+            for direction in [link, &link.reversed()] {
+                direction.set_delay(Duration::ZERO);
+                direction.set_paused(false);
+            }
+        }
+        self.0.healed.notify_waiters();
+    }
+
+    /// Makes `manager` connect over this network as host `id`.
+    pub(super) fn attach(&self, id: NodeId, manager: ManagerBuilder) -> ManagerBuilder {
+        let network = self.clone();
+        manager.connector(move |address| network.clone().connect(id, address))
+    }
+
+    /// Returns a builder for a manager on host `id` whose nodes are the hosts 1 to `n`.
+    pub(super) fn client(&self, id: NodeId, n: u32) -> ManagerBuilder {
+        let nodes = (1..=n).map(NodeId::new);
+        nodes.fold(self.attach(id, Manager::builder()), |manager, node| {
+            manager.node(node, address(node).to_string())
+        })
+    }
+
+    async fn connect(self, from: NodeId, address: SocketAddr) -> io::Result<Socket> {
+        let IpAddr::V4(ip) = address.ip() else {
+            return Err(io::ErrorKind::AddrNotAvailable.into());
+        };
+        let to = NodeId::new(ip.to_bits() & !ADDRESS_PREFIX);
+        let link = self.link(from, to);
+        loop {
+            let healed = self.0.healed.notified();
+            if !link.is_paused() && !link.reversed().is_paused() {
+                break;
+            }
+            healed.await;
+        }
+        let listeners = self.0.listeners.lock();
+        let listener = listeners.get(&to).ok_or(io::ErrorKind::ConnectionRefused)?;
+        let _runtime = self.0.runtime.enter();
+        let (client, server) = link.connect();
+        let accepted = listener.send(Ok(server));
+        accepted.map_err(|_| io::ErrorKind::ConnectionRefused)?;
+        Ok(client)
+    }
+}
