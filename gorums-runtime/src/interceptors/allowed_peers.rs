@@ -1,4 +1,4 @@
-//! Lets only some peers call.
+//! An interceptor that restricts methods to cluster members.
 
 use std::collections::BTreeSet;
 
@@ -7,11 +7,13 @@ use tonic::Status;
 use super::{AnyMessage, Next, ServerCall, ServerInterceptor};
 use crate::identity::NodeId;
 
-/// Lets only some members of the server's system call, for [`Router::intercept`](crate::server::Router::intercept). All
-/// others get `PermissionDenied`.
+/// A server interceptor that only accepts calls from selected members of the server's system.
 ///
-/// Who calls is [`Context::peer`](crate::Context::peer): what a member says of itself is believed unless the members use
-/// TLS.
+/// Other callers get `PermissionDenied`. Install it with
+/// [`Router::intercept`](crate::server::Router::intercept).
+///
+/// The caller is identified by [`Context::peer`](crate::Context::peer). Unless the members use TLS,
+/// the id that a caller claims is trusted without verification.
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -20,21 +22,21 @@ use crate::identity::NodeId;
 /// use gorums_runtime::interceptors::AllowedPeers;
 /// use register::register_gorums::RegisterReplicaServer;
 ///
-/// // Only members write. Everybody reads.
+/// // Only members can write. Any client can read.
 /// Server::new(RegisterReplicaServer::new(replica))
 ///     .intercept(AllowedPeers::members().of("register.Register/Write"))
 /// # }
 /// ```
 #[derive(Clone, Debug)]
 pub struct AllowedPeers {
-    /// `None`: all members.
+    /// The allowed members, or `None` to allow all members.
     ids: Option<BTreeSet<NodeId>>,
-    /// The methods that are guarded. Empty: all.
+    /// The restricted services and methods. If empty, all methods are restricted.
     names: Vec<String>,
 }
 
 impl AllowedPeers {
-    /// Lets all members of the system call.
+    /// Allows calls from all members of the system.
     pub fn members() -> Self {
         Self {
             ids: None,
@@ -42,7 +44,7 @@ impl AllowedPeers {
         }
     }
 
-    /// Lets the members with these ids call.
+    /// Allows calls from the members with the given ids.
     pub fn only<I: Into<NodeId>>(ids: impl IntoIterator<Item = I>) -> Self {
         Self {
             ids: Some(ids.into_iter().map(Into::into).collect()),
@@ -50,37 +52,39 @@ impl AllowedPeers {
         }
     }
 
-    /// Guards the methods of `name` alone: a service, such as `register.Register`, or one method of it, such as
-    /// `register.Register/Write`. May be repeated. By default all methods are guarded.
+    /// Applies the restriction only to `name`: a service, such as `register.Register`, or a method,
+    /// such as `register.Register/Write`.
+    ///
+    /// Call this repeatedly to add more names. By default, the restriction applies to all methods.
     pub fn of(mut self, name: impl Into<String>) -> Self {
         self.names.push(name.into());
         self
     }
 
-    fn guards(&self, called: &str) -> bool {
-        let service = called
+    fn applies_to(&self, method: &str) -> bool {
+        let service = method
             .split_once('/')
-            .map_or(called, |(service, _)| service);
+            .map_or(method, |(service, _)| service);
         let mut names = self.names.iter();
-        self.names.is_empty() || names.any(|name| *name == called || *name == service)
+        self.names.is_empty() || names.any(|name| *name == method || *name == service)
     }
 
     fn check(&self, call: &ServerCall) -> Result<(), Status> {
         let (name, peer) = (call.name(), call.context().peer());
         let may_call = |id| self.ids.as_ref().is_none_or(|ids| ids.contains(&id));
-        if !self.guards(name) || peer.is_some_and(may_call) {
+        if !self.applies_to(name) || peer.is_some_and(may_call) {
             return Ok(());
         }
-        let who = match peer {
+        let caller = match peer {
             Some(id) => format!("node {id}"),
-            None => "a client that is no member".to_owned(),
+            None => "a non-member client".to_owned(),
         };
         Err(Status::permission_denied(match &self.ids {
-            None => format!("{who} may not call {name}; only members of the system may"),
+            None => format!("{caller} may not call {name}; only members of the system may"),
             Some(ids) => {
                 let ids: Vec<String> = ids.iter().map(NodeId::to_string).collect();
                 let ids = ids.join(", ");
-                format!("{who} may not call {name}; only these nodes may: {ids}")
+                format!("{caller} may not call {name}; only these nodes may: {ids}")
             }
         }))
     }

@@ -1,4 +1,4 @@
-//! Delays calls and makes them fail.
+//! An interceptor that injects delays and failures.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,12 +11,14 @@ use super::{
 };
 use crate::support::Mutex;
 
-/// Delays calls and makes them fail, for tests. The handle is kept to change the faults meanwhile.
+/// An interceptor that delays and fails calls, for use in tests.
 ///
-/// A cheap handle: clones have the same faults. There are none at first.
+/// Clones are cheap and share their settings, so keep a clone to change the faults while the test
+/// runs. No faults are injected initially.
 ///
-/// At a server, it delays calls before their handlers, in their turns, and fails them in place of their handlers. At a
-/// client, it fails calls before they are sent, and delays none.
+/// On a server, the delay comes before the handler runs and holds up later requests on the same
+/// node stream. A failed call does not reach its handler. On a client, calls fail before they are
+/// sent and are never delayed.
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -45,12 +47,13 @@ pub struct Faults(Arc<Mutex<State>>);
 struct State {
     random: fastrand::Rng,
     delay: Duration,
-    /// Which share of the calls fails, and with which status.
+    /// The fraction of calls to fail, and the status to fail them with.
     failure: Option<(f64, Status)>,
 }
 
 impl Faults {
-    /// No faults yet. `seed` decides which calls fail later on.
+    /// Creates an interceptor with no faults. `seed` determines which calls [`fail`](Self::fail)
+    /// selects.
     pub fn with_seed(seed: u64) -> Self {
         Self(Arc::new(Mutex::new(State {
             random: fastrand::Rng::with_seed(seed),
@@ -59,24 +62,24 @@ impl Faults {
         })))
     }
 
-    /// Delays each call from now on.
+    /// Delays every subsequent call by the given duration.
     pub fn delay(&self, by: Duration) {
         self.0.lock().delay = by;
     }
 
-    /// Makes a share of the calls, from 0 to 1, fail with `status` from now on.
+    /// Fails the given fraction (from 0 to 1) of subsequent calls with `status`.
     pub fn fail(&self, share: f64, status: Status) {
         self.0.lock().failure = Some((share, status));
     }
 
-    /// Ends all faults.
+    /// Stops injecting delays and failures.
     pub fn heal(&self) {
         let mut state = self.0.lock();
         state.delay = Duration::ZERO;
         state.failure = None;
     }
 
-    /// What becomes of the next call.
+    /// Draws the delay and outcome for the next call.
     fn next(&self) -> (Duration, Result<(), Status>) {
         let mut state = self.0.lock();
         let random = state.random.f64();

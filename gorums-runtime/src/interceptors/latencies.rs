@@ -1,4 +1,4 @@
-//! Collects how long calls take.
+//! An interceptor that records call latencies.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,11 +15,14 @@ use super::{
 };
 use crate::support::Mutex;
 
-/// Collects how long calls take, by method: at a server from the beginning of a call's turn to its outcome, at a client
-/// from the start of a call to its end, however either ends.
+/// An interceptor that records a latency histogram for each method.
 ///
-/// A cheap handle: clones collect together. The histograms of all methods are exact to three digits, of times between a
-/// microsecond and an hour; longer ones count as an hour. Needs the crate's feature `histogram`.
+/// On a server, it measures from the dispatch of a call to its result. On a client, it measures
+/// from the start of a call to its end. Both successful and failed calls are recorded.
+///
+/// Clones are cheap and share their histograms. The histograms have three significant digits and
+/// cover one microsecond to one hour; longer calls are recorded as one hour. Requires the
+/// `histogram` feature.
 ///
 /// ```
 /// # fn example(router: gorums_runtime::server::Router) -> gorums_runtime::Server {
@@ -38,42 +41,45 @@ use crate::support::Mutex;
 #[derive(Clone, Default)]
 pub struct Latencies(Arc<Mutex<BTreeMap<String, Histogram<u64>>>>);
 
-/// The longest time that is told from longer ones, in microseconds.
-const LONGEST: u64 = 3_600_000_000;
+/// The upper bound of the histograms: one hour.
+const MAX_LATENCY_MICROS: u64 = 3_600_000_000;
 
-/// How many digits of a time are exact.
-const DIGITS: u8 = 3;
+const SIGNIFICANT_DIGITS: u8 = 3;
 
 impl Latencies {
-    /// The methods that have been called, such as `register.Register/Read`. At a server, all unknown methods count as `unknown`.
+    /// Returns the names of the recorded methods, such as `register.Register/Read`. On a server,
+    /// all unknown methods are recorded as `unknown`.
     pub fn methods(&self) -> Vec<String> {
         self.0.lock().keys().cloned().collect()
     }
 
-    /// How many calls of `method` have ended.
+    /// Returns the number of completed calls to `method`.
     pub fn count(&self, method: &str) -> u64 {
         self.0.lock().get(method).map_or(0, Histogram::len)
     }
 
-    /// The time within which a share of the calls of `method`, from 0 to 1, has ended: 0.5 is the median. `None` if there
-    /// were none.
+    /// Returns a latency quantile of `method`, or `None` if no calls were recorded.
+    ///
+    /// `share` ranges from 0 to 1; 0.5 is the median.
     pub fn quantile(&self, method: &str, share: f64) -> Option<Duration> {
         let histograms = self.0.lock();
         let histogram = histograms.get(method)?;
         Some(Duration::from_micros(histogram.value_at_quantile(share)))
     }
 
-    /// Forgets all calls.
+    /// Clears all histograms.
     pub fn reset(&self) {
         self.0.lock().clear();
     }
 
-    fn record(&self, method: &str, took: Duration) {
-        let micros = u64::try_from(took.as_micros()).unwrap_or(LONGEST);
+    fn record(&self, method: &str, latency: Duration) {
+        let micros = u64::try_from(latency.as_micros()).unwrap_or(MAX_LATENCY_MICROS);
         let mut histograms = self.0.lock();
         if !histograms.contains_key(method) {
-            // Fails only if the bounds make no sense, which they do.
-            let Ok(histogram) = Histogram::new_with_bounds(1, LONGEST, DIGITS) else {
+            // This only fails for invalid bounds, and these constants are valid.
+            let Ok(histogram) =
+                Histogram::new_with_bounds(1, MAX_LATENCY_MICROS, SIGNIFICANT_DIGITS)
+            else {
                 return;
             };
             histograms.insert(method.to_owned(), histogram);
@@ -87,7 +93,7 @@ impl Latencies {
 impl ServerInterceptor for Latencies {
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         let started = Instant::now();
-        // Clients choose the names of unknown methods, and must not make this grow.
+        // Clients choose the names of unknown methods, so using them would make the map unbounded.
         let method = call.method().map_or("unknown", |method| method.full_name());
         let outcome = next.run(call).await;
         self.record(method, started.elapsed());
@@ -97,26 +103,26 @@ impl ServerInterceptor for Latencies {
 
 impl ClientInterceptor for Latencies {
     fn start(&self, call: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
-        Ok(Some(Box::new(Timed {
+        Ok(Some(Box::new(LatencyRecorder {
             latencies: self.clone(),
             method: call.method().full_name(),
         })))
     }
 }
 
-/// A call whose time is collected when it ends.
-struct Timed {
+/// Observer that records the latency of a client call when it ends.
+struct LatencyRecorder {
     latencies: Latencies,
     method: &'static str,
 }
 
-impl CallWatch for Timed {
+impl CallWatch for LatencyRecorder {
     fn end(&mut self, _: CallOutcome, elapsed: Duration) {
         self.latencies.record(self.method, elapsed);
     }
 }
 
-/// The medians of all methods.
+/// Shows the median latency of each method.
 impl fmt::Debug for Latencies {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let histograms = self.0.lock();

@@ -1,4 +1,4 @@
-//! Emits an event for each call.
+//! An interceptor that logs each call.
 
 use std::time::Duration;
 
@@ -12,18 +12,20 @@ use super::{
 use crate::identity::NodeId;
 use crate::telemetry::micros;
 
-/// Emits an event of the crate `tracing` for each call, of level `INFO` and with the target `gorums_runtime::calls`: at a
-/// server when its handler has ended (`served`), at a client when the call has (`called`).
+/// An interceptor that emits a `tracing` event for each call.
+///
+/// Events have the level `INFO` and the target `gorums_runtime::calls`. A server emits `served`
+/// when the handler finishes, and a client emits `called` when the call ends.
 ///
 /// | field | value |
 /// |---|---|
 /// | `rpc.method` | the service and the method, such as `register.Register/Read` |
-/// | `duration_us` | how long the call took, in microseconds, as a number |
-/// | `rpc.grpc.status_code` | servers: the number of the status code |
-/// | `error` | servers, of a failure: the message of the status |
-/// | `gorums.peer.id`, `client.address` | servers: the caller, as far as it is known |
+/// | `duration_us` | the duration of the call in microseconds, as a number |
+/// | `rpc.grpc.status_code` | servers: the numeric status code |
+/// | `error` | servers: the status message, if the call failed |
+/// | `gorums.peer.id`, `client.address` | servers: the caller's id and address, if known |
 /// | `gorums.outcome` | clients: the [outcome](CallOutcome) of the call |
-/// | `gorums.nodes`, `gorums.replies`, `gorums.errors` | clients: how many nodes were called, have replied, and have failed when the call ended |
+/// | `gorums.nodes`, `gorums.replies`, `gorums.errors` | clients: the number of nodes called, and how many had replied or failed when the call ended |
 ///
 /// ```
 /// # fn example(router: gorums_runtime::server::Router) -> gorums_runtime::Server {
@@ -65,7 +67,7 @@ impl ServerInterceptor for Logging {
 
 impl ClientInterceptor for Logging {
     fn start(&self, call: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
-        Ok(Some(Box::new(Logged {
+        Ok(Some(Box::new(CallLogger {
             method: call.method().full_name(),
             nodes: call.nodes().len(),
             replies: 0,
@@ -74,15 +76,15 @@ impl ClientInterceptor for Logging {
     }
 }
 
-/// A call that is logged when it ends.
-struct Logged {
+/// Observer that logs a client call when it ends.
+struct CallLogger {
     method: &'static str,
     nodes: usize,
     replies: usize,
     errors: usize,
 }
 
-impl CallWatch for Logged {
+impl CallWatch for CallLogger {
     fn node(&mut self, outcome: &mut NodeOutcome<'_>) {
         match outcome.error() {
             None => self.replies += 1,

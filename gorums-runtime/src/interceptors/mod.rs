@@ -1,22 +1,19 @@
-//! Functions around each call, at the server and at the client.
+//! Middleware that runs around each call, on the server or the client.
 //!
-//! * A [`ServerInterceptor`] is around each call that a server handles, whatever it came by: it may refuse the call, wait,
-//!   change the request, the metadata and the reply, and it sees the outcome.
-//! * A [`ClientInterceptor`] is around each call of a manager or of a configuration, whatever its type: it may refuse the call,
-//!   change the request and the metadata, and it sees, and may reject, each node's reply.
+//! * A [`ServerInterceptor`] wraps every call that a server handles, on any transport. It can
+//!   reject or delay the call, modify the request, metadata and reply, and inspect the result.
+//! * A [`ClientInterceptor`] wraps every call of a manager or configuration, of any call type. It
+//!   can reject the call, modify the request and metadata, and inspect or reject each node's reply.
 //!
-//! Without interceptors, calls pay nothing for them. Those that are needed again and again are here:
+//! There is no overhead unless an interceptor is installed. This module provides some common ones:
 //!
-//! | interceptor | at | what it does |
+//! | interceptor | side | purpose |
 //! |---|---|---|
-//! | [`AllowedPeers`] | servers | lets only some members of a system call some methods |
-//! | [`Faults`] | both | delays calls and makes them fail, for tests |
-//! | `Latencies` | both | collects how long calls take, by method; needs the crate's feature `histogram` |
+//! | [`AllowedPeers`] | server | restricts methods to selected members of a system |
+//! | [`Faults`] | both | injects delays and failures in tests |
+//! | `Latencies` | both | records call latencies by method; requires the `histogram` feature |
 //! | [`Logging`] | both | emits an event for each call |
-//! | `TraceContext` | both | makes a handler's span a child of its caller's; needs the crate's feature `opentelemetry` |
-
-// Owns the interceptors that ship with the crate. Imports `call` and `server`. Does not know how they are run: `call` does
-// that for clients, `server::handler` for servers.
+//! | `TraceContext` | both | makes a handler's span a child of the caller's span; requires the `opentelemetry` feature |
 
 mod allowed_peers;
 mod faults;

@@ -1,4 +1,4 @@
-//! Carries the trace context of calls.
+//! An interceptor that propagates the W3C trace context.
 
 use opentelemetry::Context as OtelContext;
 use opentelemetry::trace::{SpanContext, TraceContextExt};
@@ -12,21 +12,23 @@ use super::{
     AnyMessage, CallWatch, ClientCall, ClientInterceptor, Next, ServerCall, ServerInterceptor,
 };
 
-/// Makes the span of a handler a child of the span of the call that it serves, across processes.
+/// An interceptor that makes a handler's span a child of the caller's span, across processes.
 ///
-/// At clients it adds the [W3C trace context](https://www.w3.org/TR/trace-context/) of the current span, which is the
-/// call's own, to the metadata of each call: the entries `traceparent` and `tracestate`. At servers it makes what they name
-/// the parent of the handler's span. Calls that a handler makes are inside its span, so that a trace shows a call with all
-/// calls that follow from it. That holds on node streams and over plain gRPC, and for the calls that servers make to their
-/// clients; other gRPC clients and servers with the same convention take part.
+/// On a client, it adds the [W3C trace context](https://www.w3.org/TR/trace-context/) of the call's
+/// span to the metadata, as `traceparent` and `tracestate`. On a server, it reads these entries and
+/// sets the parent of the handler's span. Calls made by a handler run inside its span, so one trace
+/// shows a call and all its nested calls. This works on node streams, over plain gRPC and for calls
+/// from servers to their clients. It interoperates with other gRPC clients and servers that use the
+/// W3C format.
 ///
-/// The spans go wherever the layer of the crate [tracing-opentelemetry](https://docs.rs/tracing-opentelemetry) sends them,
-/// for example to an OTLP exporter. They have the level `DEBUG` and the target `gorums_runtime`: a filter of the layer has to
-/// let them through. Without that layer nothing is sent. A propagator of the crate `opentelemetry` is not needed.
+/// Spans are exported by a [tracing-opentelemetry](https://docs.rs/tracing-opentelemetry) layer,
+/// for example over OTLP. They have the level `DEBUG` and the target `gorums_runtime`, so the
+/// layer's filter must enable them. Without that layer, nothing is sent. You do not need an
+/// `opentelemetry` propagator.
 ///
-/// Entries that are malformed, or longer than they may be, are ignored. A sampler that follows the parent lets clients choose
-/// which of their calls are sampled: put [`AllowedPeers`](super::AllowedPeers) or a check of your own outside of this one, or
-/// choose another sampler, if that is not wanted.
+/// Malformed or oversized entries are ignored. A parent-based sampler lets clients choose which of
+/// their calls are sampled. To prevent that, run [`AllowedPeers`](super::AllowedPeers) or your own
+/// check before this interceptor, or use a different sampler.
 ///
 /// ```
 /// # fn example(replica: gorums_runtime::server::Router, manager: gorums_runtime::ManagerBuilder) {
@@ -40,13 +42,14 @@ use super::{
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TraceContext;
 
-/// The span that calls which are made now belong to.
+/// Returns the span context to propagate with a new call.
 fn current() -> SpanContext {
     let context = Span::current().context();
-    let context = match context.span().span_context().is_valid() {
-        true => context,
-        // A span that was begun without tracing.
-        false => OtelContext::current(),
+    let context = if context.span().span_context().is_valid() {
+        context
+    } else {
+        // The span may have been started through OpenTelemetry rather than `tracing`.
+        OtelContext::current()
     };
     context.span().span_context().clone()
 }
@@ -58,7 +61,7 @@ impl ClientInterceptor for TraceContext {
             let metadata = call.metadata_mut();
             let parent = traceparent::format(&span).parse::<AsciiMetadataValue>();
             let state = span.trace_state().header().parse::<AsciiMetadataValue>();
-            // Both are visible ASCII characters. What is not is left out.
+            // Both values should be visible ASCII. A value that is not is omitted.
             if let Ok(parent) = parent {
                 metadata.insert(TRACEPARENT, parent);
                 metadata.remove(TRACESTATE);

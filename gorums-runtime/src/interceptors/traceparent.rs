@@ -1,4 +1,4 @@
-//! The text of the W3C trace context.
+//! Parsing and formatting of the W3C `traceparent` and `tracestate` headers.
 
 use std::str::FromStr;
 
@@ -8,27 +8,27 @@ use tonic::metadata::MetadataMap;
 pub(super) const TRACEPARENT: &str = "traceparent";
 pub(super) const TRACESTATE: &str = "tracestate";
 
-/// The length of version 00.
-const LENGTH: usize = 55;
+/// The length of a version 00 `traceparent`.
+const VERSION_00_BYTES: usize = 55;
 
-/// The most bytes of a later version, which may add fields at the end.
-const LONGEST: usize = 256;
+/// The maximum accepted length of a later version, which may append fields.
+const MAX_TRACEPARENT_BYTES: usize = 256;
 
-/// The most bytes of a state that has to be passed on.
-const LONGEST_STATE: usize = 512;
+/// The length of `tracestate` that the specification asks implementations to propagate.
+const MAX_TRACESTATE_BYTES: usize = 512;
 
-/// The value of `traceparent` that names `span`.
+/// Formats `span` as a `traceparent` value.
 pub(super) fn format(span: &SpanContext) -> String {
     let (trace, id) = (span.trace_id(), span.span_id());
     let flags = (span.trace_flags() & TraceFlags::SAMPLED).to_u8();
     format!("00-{trace}-{id}-{flags:02x}")
 }
 
-/// The span that `metadata` names. `None` if there is none, or its name is malformed.
+/// Extracts the remote span context. Returns `None` if it is missing or malformed.
 pub(super) fn read(metadata: &MetadataMap) -> Option<SpanContext> {
     let mut parents = metadata.get_all(TRACEPARENT).iter();
     let parent = parents.next()?.to_str().ok()?;
-    // Two parents are none.
+    // A repeated `traceparent` is invalid.
     match parents.next() {
         None => parse(parent, read_state(metadata).unwrap_or_default()),
         Some(_) => None,
@@ -36,14 +36,14 @@ pub(super) fn read(metadata: &MetadataMap) -> Option<SpanContext> {
 }
 
 fn parse(text: &str, state: TraceState) -> Option<SpanContext> {
-    if text.len() > LONGEST {
+    if text.len() > MAX_TRACEPARENT_BYTES {
         return None;
     }
-    let (fields, rest) = text.split_at_checked(LENGTH)?;
+    let (fields, rest) = text.split_at_checked(VERSION_00_BYTES)?;
     let mut fields = fields.split('-');
     let version = hex(fields.next()?, 2)?;
-    let is_whole = rest.is_empty() || version != "00" && rest.starts_with('-');
-    if version == "ff" || !is_whole {
+    let has_valid_suffix = rest.is_empty() || version != "00" && rest.starts_with('-');
+    if version == "ff" || !has_valid_suffix {
         return None;
     }
     let trace = TraceId::from_hex(hex(fields.next()?, 32)?).ok()?;
@@ -54,18 +54,18 @@ fn parse(text: &str, state: TraceState) -> Option<SpanContext> {
     (span.is_valid() && fields.next().is_none()).then_some(span)
 }
 
-/// Checks that a field has this many digits, in lower case.
+/// Returns `field` if it consists of exactly `digits` lowercase hex digits.
 fn hex(field: &str, digits: usize) -> Option<&str> {
     let is_digit = |it: u8| matches!(it, b'0'..=b'9' | b'a'..=b'f');
     (field.len() == digits && field.bytes().all(is_digit)).then_some(field)
 }
 
-/// The state of the trace, of which there may be several parts.
+/// Parses `tracestate`, which may be split over several entries.
 fn read_state(metadata: &MetadataMap) -> Option<TraceState> {
     let mut state = String::new();
     for part in metadata.get_all(TRACESTATE) {
         let part = part.to_str().ok()?;
-        if state.len() + part.len() >= LONGEST_STATE {
+        if state.len() + part.len() >= MAX_TRACESTATE_BYTES {
             return None;
         }
         if !state.is_empty() {
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_parent_is_read_as_it_was_written() {
+    fn traceparent_round_trips() {
         let unsampled = PARENT.replace("-01", "-00");
         for value in [PARENT, &unsampled] {
             assert_eq!(parent(value).as_deref(), Some(value));
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_of_later_versions_are_left_out() {
+    fn fields_of_later_versions_are_ignored() {
         let later = PARENT.replacen("00", "01", 1);
         assert_eq!(parent(&later).as_deref(), Some(PARENT));
         assert_eq!(parent(&format!("{later}-more")).as_deref(), Some(PARENT));
@@ -122,8 +122,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_malformed_or_too_long_is_ignored() {
-        let long = format!("{}-{}", PARENT.replacen("00", "01", 1), "x".repeat(LONGEST));
+    fn malformed_or_oversized_traceparent_is_ignored() {
+        let long = format!(
+            "{}-{}",
+            PARENT.replacen("00", "01", 1),
+            "x".repeat(MAX_TRACEPARENT_BYTES)
+        );
         for value in [
             "",
             "00",
@@ -144,8 +148,8 @@ mod tests {
     }
 
     #[test]
-    fn a_state_that_is_malformed_or_too_long_does_not_cost_the_parent() {
-        let long = format!("a={}", "x".repeat(LONGEST_STATE));
+    fn invalid_tracestate_does_not_discard_traceparent() {
+        let long = format!("a={}", "x".repeat(MAX_TRACESTATE_BYTES));
         for state in ["no pair", &long] {
             let span = read(&metadata(&[(TRACEPARENT, PARENT), (TRACESTATE, state)]));
             let span = span.expect("the parent is well-formed");

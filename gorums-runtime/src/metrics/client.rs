@@ -1,4 +1,4 @@
-//! What is measured of the calls that this process makes.
+//! Storage for client-side metrics.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -15,56 +15,58 @@ use super::failures::{code_name, is_failure};
 use super::histogram::Histogram;
 use super::method_table::MethodTable;
 use super::snapshot::{Labels, Samples};
-use super::thread_number::{self, THREADS};
+use super::thread_number::{self, THREAD_SHARDS};
 use crate::identity::NodeAddress;
 
-/// The most outcomes that a call may have.
-const OUTCOMES: usize = 16;
+/// An upper bound on the number of distinct call outcomes.
+const MAX_OUTCOMES: usize = 16;
 
-/// What is measured of the calls that this process makes.
+/// Metrics for outgoing calls.
 #[derive(Debug, Default)]
-pub(super) struct ClientFigures {
-    methods: MethodTable<CalledMethod>,
-    /// The clients of servers count as one node: each connection has an id of its own.
-    pub(super) clients: Arc<NodeFigures>,
+pub(super) struct ClientMetrics {
+    methods: MethodTable<ClientMethodMetrics>,
+    /// One series for all clients that servers call back. Each connection has its own id, so
+    /// separate series would be unbounded.
+    pub(super) clients: Arc<NodeMetrics>,
 }
 
-/// What is measured of the calls of one method.
+/// Metrics for outgoing calls to one method.
 #[derive(Debug, Default)]
-struct CalledMethod {
-    /// Each call in flight has a handle to one of them: that of the thread on which it began, so that threads do not wait for
-    /// each other. The last is for threads that have none of their own.
-    calls: [OnceLock<Arc<CallFigures>>; THREADS + 1],
+struct ClientMethodMetrics {
+    /// One shard per thread, to avoid contention; the remaining threads share the last one. An
+    /// in-flight call holds a reference to the shard of the thread that started it, so the
+    /// reference counts give the number of active calls.
+    calls: [OnceLock<Arc<CallMetrics>>; THREAD_SHARDS + 1],
 }
 
-/// How long calls of one method took, by outcome.
+/// Call durations of one method, by outcome.
 #[derive(Debug, Default)]
 #[repr(align(64))]
-struct CallFigures([OnceLock<Box<OutcomeFigures>>; OUTCOMES]);
+struct CallMetrics([OnceLock<Box<OutcomeMetrics>>; MAX_OUTCOMES]);
 
 #[derive(Debug)]
-struct OutcomeFigures {
+struct OutcomeMetrics {
     name: &'static str,
     durations: Histogram,
 }
 
 /// A call in flight.
 #[derive(Debug)]
-pub(super) struct ActiveCall(Arc<CallFigures>);
+pub(super) struct ActiveCall(Arc<CallMetrics>);
 
-impl ClientFigures {
-    /// Counts a call of the method of this name, which begins now.
+impl ClientMetrics {
+    /// Records the start of a call to `method`.
     #[inline]
     pub(super) fn begin(&self, method: &'static str) -> ActiveCall {
-        let number = thread_number::own().unwrap_or(THREADS);
+        let shard = thread_number::current_shard().unwrap_or(THREAD_SHARDS);
         self.methods.with(method, |it| {
-            ActiveCall(Arc::clone(it.calls[number].get_or_init(Arc::default)))
+            ActiveCall(Arc::clone(it.calls[shard].get_or_init(Arc::default)))
         })
     }
 
     pub(super) fn sample(&self, samples: &mut Samples) {
-        for (method, figures) in self.methods.all() {
-            let calls = || figures.calls.iter().filter_map(OnceLock::get);
+        for (method, series) in self.methods.all() {
+            let calls = || series.calls.iter().filter_map(OnceLock::get);
             let active = calls().map(|it| Arc::strong_count(it) - 1).sum();
             let labels = vec![(METHOD, method.to_owned())];
             samples.gauge(&CLIENT_ACTIVE, labels, active);
@@ -85,53 +87,53 @@ impl ClientFigures {
 }
 
 impl ActiveCall {
-    /// Counts how the call ended, after `duration`.
+    /// Records the outcome and duration of the call.
     #[inline]
     pub(super) fn end(self, outcome: usize, name: &'static str, duration: Duration) {
         let new = || {
-            Box::new(OutcomeFigures {
+            Box::new(OutcomeMetrics {
                 name,
                 durations: Histogram::default(),
             })
         };
-        if let Some(figures) = self.0.0.get(outcome) {
-            figures.get_or_init(new).durations.record(duration);
+        if let Some(series) = self.0.0.get(outcome) {
+            series.get_or_init(new).durations.record(duration);
         }
     }
 }
 
-/// What is measured of the calls on one node.
+/// Metrics for calls to one node.
 #[derive(Debug, Default)]
-pub(super) struct NodeFigures {
+pub(super) struct NodeMetrics {
     pub(super) replies: Histogram,
     pub(super) errors: ByCode<AtomicU64>,
     pub(super) dropped: AtomicU64,
 }
 
-impl NodeFigures {
-    /// Adds what was counted of the node at this address. `None` stands for all clients of servers together.
+impl NodeMetrics {
+    /// Adds the node's samples. `None` stands for all clients that servers call back.
     pub(super) fn sample(&self, node: Option<&NodeAddress>, samples: &mut Samples) {
         let replies = self.replies.read();
         if replies.count() > 0 {
-            samples.histogram(&NODE_REPLIES, labels_of(node), replies);
+            samples.histogram(&NODE_REPLIES, node_labels(node), replies);
         }
         for (code, count) in self.errors.iter() {
             let count = count.load(Ordering::Relaxed);
             if count > 0 && code != Code::Ok {
-                let mut labels = labels_of(node);
+                let mut labels = node_labels(node);
                 labels.push((CODE, code_name(code).to_owned()));
                 samples.counter(&NODE_ERRORS, labels, count);
             }
         }
         let dropped = self.dropped.load(Ordering::Relaxed);
         if node.is_some() || dropped > 0 {
-            samples.counter(&NODE_DROPPED, labels_of(node), dropped);
+            samples.counter(&NODE_DROPPED, node_labels(node), dropped);
         }
     }
 }
 
-/// The labels that name the node at this address, or all clients of servers together.
-pub(super) fn labels_of(node: Option<&NodeAddress>) -> Labels {
+/// Returns the labels of a node. `None` stands for all clients that servers call back.
+pub(super) fn node_labels(node: Option<&NodeAddress>) -> Labels {
     let Some(node) = node else {
         return vec![(NODE, "clients".to_owned())];
     };

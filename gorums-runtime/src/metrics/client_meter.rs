@@ -1,4 +1,4 @@
-//! What calls and nodes report to. Without metrics, that costs nothing.
+//! Recorders for client calls and nodes. They do nothing when metrics are disabled.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -8,53 +8,56 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::Metrics;
-use super::client::{ActiveCall, NodeFigures, labels_of};
+use super::client::{ActiveCall, NodeMetrics, node_labels};
 use super::snapshot::{Labels, Samples};
 use super::sources::Source;
 use crate::identity::NodeAddress;
 
-/// Measures the calls of one manager.
+/// Recorder for the calls of one manager.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientMeter {
     metrics: Option<Metrics>,
-    /// Whether its nodes are clients of a server, which are not told apart.
-    has_clients: bool,
+    /// Whether the nodes are clients of a server, which all share one series.
+    nodes_are_clients: bool,
 }
 
 impl ClientMeter {
     pub(crate) fn new(metrics: &Metrics) -> Self {
         Self {
             metrics: Some(metrics.clone()),
-            has_clients: false,
+            nodes_are_clients: false,
         }
     }
 
-    /// The same for nodes that are clients of a server.
+    /// Marks the nodes as clients of a server.
     pub(crate) fn of_clients(mut self) -> Self {
-        self.has_clients = true;
+        self.nodes_are_clients = true;
         self
     }
 
-    /// Measures a call of the method of this name that has `started`.
+    /// Starts measuring a call to `method`.
     #[inline]
     pub(crate) fn begin(&self, method: &'static str, started: Instant) -> CallMeter {
         let metrics = self.metrics.as_ref();
         CallMeter(metrics.map(|metrics| (metrics.client().begin(method), started)))
     }
 
-    /// Measures the calls on a node.
+    /// Creates a recorder for one node.
     pub(crate) fn node(&self) -> NodeMeter {
-        let figures = self.metrics.as_ref().map(|metrics| match self.has_clients {
-            true => Arc::clone(&metrics.client().clients),
-            false => Arc::default(),
+        let series = self.metrics.as_ref().map(|metrics| {
+            if self.nodes_are_clients {
+                Arc::clone(&metrics.client().clients)
+            } else {
+                Arc::default()
+            }
         });
         NodeMeter {
-            figures,
-            is_client: self.has_clients,
+            series,
+            is_client: self.nodes_are_clients,
         }
     }
 
-    /// Samples `node` while it lives.
+    /// Includes `node` in snapshots until it is dropped.
     pub(crate) fn watch(&self, node: &Arc<impl Source + 'static>) {
         if let Some(metrics) = &self.metrics {
             metrics.watch(node);
@@ -62,12 +65,12 @@ impl ClientMeter {
     }
 }
 
-/// Measures one call.
+/// Recorder for one call.
 #[derive(Debug, Default)]
 pub(crate) struct CallMeter(Option<(ActiveCall, Instant)>);
 
 impl CallMeter {
-    /// Counts the call with this outcome, unless it has been counted.
+    /// Records the outcome of the call. Only the first invocation has an effect.
     #[inline]
     pub(crate) fn end(&mut self, outcome: usize, name: &'static str) {
         if let Some((call, started)) = self.0.take() {
@@ -76,50 +79,50 @@ impl CallMeter {
     }
 }
 
-/// Measures the calls on one node.
+/// Recorder for the calls to one node.
 #[derive(Debug, Default)]
 pub(crate) struct NodeMeter {
-    figures: Option<Arc<NodeFigures>>,
+    series: Option<Arc<NodeMetrics>>,
     is_client: bool,
 }
 
 impl NodeMeter {
-    /// Whether anything is measured.
+    /// Returns whether metrics are enabled.
     pub(crate) fn is_on(&self) -> bool {
-        self.figures.is_some()
+        self.series.is_some()
     }
 
-    /// Counts a reply.
+    /// Records the latency of a reply.
     #[inline]
     pub(crate) fn reply(&self, latency: Duration) {
-        if let Some(figures) = &self.figures {
-            figures.replies.record(latency);
+        if let Some(series) = &self.series {
+            series.replies.record(latency);
         }
     }
 
     /// Counts a failure.
     pub(crate) fn fail(&self, status: &Status) {
-        if let Some(figures) = &self.figures {
-            let errors = figures.errors.of(status.code());
+        if let Some(series) = &self.series {
+            let errors = series.errors.of(status.code());
             errors.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    /// Counts a one-way call that was dropped for lack of room.
+    /// Counts a one-way call that was dropped for lack of capacity.
     pub(crate) fn drop_call(&self) {
-        if let Some(figures) = &self.figures {
-            figures.dropped.fetch_add(1, Ordering::Relaxed);
+        if let Some(series) = &self.series {
+            series.dropped.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    /// Adds what was counted, and returns the labels that name the node, which is at `address`. `None` if nothing is measured.
+    /// Adds the node's samples and returns its labels, or `None` if metrics are disabled.
     pub(crate) fn sample(&self, address: &NodeAddress, samples: &mut Samples) -> Option<Labels> {
-        let figures = self.figures.as_ref()?;
-        // The figures of all clients together are sampled once.
+        let series = self.series.as_ref()?;
+        // The series that all clients share is sampled once, by `ClientMetrics`.
         let node = (!self.is_client).then_some(address);
         if node.is_some() {
-            figures.sample(node, samples);
+            series.sample(node, samples);
         }
-        Some(labels_of(node))
+        Some(node_labels(node))
     }
 }

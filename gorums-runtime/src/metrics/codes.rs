@@ -1,18 +1,18 @@
-//! What is kept for each status code.
+//! An array indexed by gRPC status code.
 
 use tonic::Code;
 
-/// How many codes there are.
-const CODES: usize = 17;
+/// The number of gRPC status codes.
+const CODE_COUNT: usize = 17;
 
 /// One value for each status code.
 #[derive(Debug, Default)]
-pub(super) struct ByCode<T>([T; CODES]);
+pub(super) struct ByCode<T>([T; CODE_COUNT]);
 
 impl<T> ByCode<T> {
     pub(super) fn of(&self, code: Code) -> &T {
-        // The numbers of the codes are below their number.
-        &self.0[code as usize % CODES]
+        // Every code is below `CODE_COUNT`; the modulo only rules out a panic.
+        &self.0[code as usize % CODE_COUNT]
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (Code, &T)> {
@@ -27,12 +27,12 @@ mod tests {
     use crate::metrics::code_name;
 
     #[test]
-    fn each_code_has_a_place_of_its_own() {
+    fn each_code_has_its_own_slot() {
         let codes: Vec<Code> = ByCode::<()>::default()
             .iter()
             .map(|(code, ())| code)
             .collect();
-        assert_eq!(codes.len(), CODES);
+        assert_eq!(codes.len(), CODE_COUNT);
         for (number, code) in codes.into_iter().enumerate() {
             assert_eq!(code as usize, number);
             assert_eq!(code_name(code) == "UNKNOWN", number == 2);

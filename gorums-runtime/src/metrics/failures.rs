@@ -1,8 +1,8 @@
-//! What counts as an error, in metrics and spans alike.
+//! Error classification, shared by metrics and spans.
 
 use tonic::Code;
 
-/// The code's name in gRPC, such as `DEADLINE_EXCEEDED`.
+/// Returns the gRPC name of `code`, such as `DEADLINE_EXCEEDED`.
 pub(crate) fn code_name(code: Code) -> &'static str {
     match code {
         Code::Ok => "OK",
@@ -25,7 +25,7 @@ pub(crate) fn code_name(code: Code) -> &'static str {
     }
 }
 
-/// Whether OpenTelemetry counts a call that a server answers with this code as an error of the server.
+/// Returns whether OpenTelemetry's conventions classify `code` as a server error.
 pub(crate) fn is_error_of_server(code: Code) -> bool {
     matches!(
         code,
@@ -38,7 +38,7 @@ pub(crate) fn is_error_of_server(code: Code) -> bool {
     )
 }
 
-/// Whether an outcome of this name counts as an error of the call.
+/// Returns whether the named call outcome is an error.
 pub(crate) fn is_failure(outcome: &str) -> bool {
     !matches!(outcome, "decided" | "answered" | "sent" | "detached")
 }

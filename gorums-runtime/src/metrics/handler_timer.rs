@@ -1,4 +1,4 @@
-//! How long one handler takes. Without metrics, that costs nothing.
+//! Sampled timing of handlers. It does nothing when metrics are disabled.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,83 +7,85 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use super::server::ServedMethod;
+use super::server::ServerMethodMetrics;
 use super::server_meter::HandlerMeter;
 
-/// Of how many handlers that end at once, one after the other, one is timed: to look at the clock costs as much as all else.
-const TIMED: u32 = 8;
+/// Only one in this many handlers is timed when they complete back to back without yielding.
+/// Reading the clock costs as much as the rest of the recording.
+const SAMPLING_INTERVAL: u32 = 8;
 
-/// Measures one handler.
+/// Timer for one handler.
 #[derive(Debug, Default)]
 pub(crate) struct HandlerTimer {
-    running: Option<RunningHandler>,
+    running: Option<TimerState>,
 }
 
 #[derive(Debug)]
-struct RunningHandler {
-    method: Arc<ServedMethod>,
-    /// Whether it is timed even if it ends at once.
+struct TimerState {
+    method: Arc<ServerMethodMetrics>,
+    /// Whether to time the handler even if it completes without yielding.
     is_timed: bool,
-    /// How long the last one took that was timed, in nanoseconds.
-    last: AtomicU64,
+    /// The duration of the last timed handler, which is also recorded for untimed ones.
+    last_nanos: AtomicU64,
 }
 
-/// When a handler began.
+/// The start time of a handler.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Began {
     At(Instant),
-    /// It is not timed unless it waits.
+    /// The handler is only timed if it yields.
     Untimed,
 }
 
 impl HandlerTimer {
-    /// Measures the handler of a call that is about to begin. On a stream it belongs to `burst`.
+    /// Prepares to time the next handler. `burst` is given for calls on a node stream.
     #[inline]
     pub(crate) fn begin(&mut self, meter: &HandlerMeter, burst: Option<&mut HandlerBurst>) {
         match (&mut self.running, &meter.method) {
             (running, None) => *running = None,
-            // The calls of a stream reuse a timer, and usually are of the same method.
+            // Calls on a stream reuse one timer and usually have the same method.
             (Some(running), Some(method)) if Arc::ptr_eq(&running.method, method) => {
                 running.is_timed = burst.is_none_or(HandlerBurst::next_is_timed);
             }
             (running, Some(method)) => {
-                *running = Some(RunningHandler {
+                *running = Some(TimerState {
                     method: Arc::clone(method),
                     is_timed: true,
-                    last: AtomicU64::new(0),
+                    last_nanos: AtomicU64::new(0),
                 });
             }
         }
     }
 
-    /// When a handler begins that begins now. `None` if nothing is measured.
+    /// Returns the start time for a handler that starts now, or `None` if metrics are disabled.
     #[inline]
     pub(crate) fn began(&self) -> Option<Began> {
         let running = self.running.as_ref()?;
-        Some(match running.is_timed {
-            true => Began::At(Instant::now()),
-            false => Began::Untimed,
+        Some(if running.is_timed {
+            Began::At(Instant::now())
+        } else {
+            Began::Untimed
         })
     }
 
-    /// Counts a handler that began then, with this status code.
+    /// Records the duration and status code of a finished handler.
     #[inline]
     pub(crate) fn end(&self, began: Began, code: Code) {
         if let Some(running) = &self.running {
-            let took = match began {
+            let duration = match began {
                 Began::At(began) => {
-                    let took = began.elapsed();
-                    let nanoseconds = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
-                    running.last.store(nanoseconds, Ordering::Relaxed);
-                    took
+                    let duration = began.elapsed();
+                    let nanoseconds = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
+                    running.last_nanos.store(nanoseconds, Ordering::Relaxed);
+                    duration
                 }
-                Began::Untimed => Duration::from_nanos(running.last.load(Ordering::Relaxed)),
+                Began::Untimed => Duration::from_nanos(running.last_nanos.load(Ordering::Relaxed)),
             };
-            running.method.record(code, took);
+            running.method.record(code, duration);
         }
     }
 
-    /// Counts a call that no handler gets.
+    /// Counts a call that was rejected before it reached a handler.
     #[inline]
     pub(crate) fn refuse(&self, status: &Status) {
         if let Some(running) = &self.running {
@@ -92,15 +94,15 @@ impl HandlerTimer {
     }
 }
 
-/// The handlers of a stream that begin one after the other, without a wait between them.
+/// A batch of handlers that run back to back on one stream, without yielding.
 #[derive(Debug, Default)]
 pub(crate) struct HandlerBurst {
-    /// How many have begun since one was timed; 0 if the next one is.
+    /// The position in the sampling interval. At 0, the next handler is timed.
     untimed: u32,
 }
 
 impl HandlerBurst {
-    /// Ends the burst: something is waited for.
+    /// Ends the batch because the stream is about to wait.
     #[inline]
     pub(crate) fn end(&mut self) {
         self.untimed = 0;
@@ -109,7 +111,7 @@ impl HandlerBurst {
     #[inline]
     fn next_is_timed(&mut self) -> bool {
         let is_timed = self.untimed == 0;
-        self.untimed = (self.untimed + 1) % TIMED;
+        self.untimed = (self.untimed + 1) % SAMPLING_INTERVAL;
         is_timed
     }
 }
@@ -119,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_of_a_burst_is_timed_and_then_one_in_eight() {
+    fn every_eighth_handler_of_a_batch_is_timed() {
         let mut burst = HandlerBurst::default();
         let mut timed = |handlers: usize| {
             let timed = (0..handlers).filter(|_| burst.next_is_timed()).count();

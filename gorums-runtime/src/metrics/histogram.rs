@@ -1,19 +1,19 @@
-//! Durations, counted by how long they are.
+//! A histogram of durations, sharded by thread.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use super::snapshot::Buckets;
-use super::thread_number::{self, THREADS};
+use super::thread_number::{self, THREAD_SHARDS};
 
 const MICROSECOND: u64 = 1_000;
 const MILLISECOND: u64 = 1_000_000;
 const SECOND: u64 = 1_000_000_000;
 
-/// The upper bounds of the buckets, in nanoseconds: those that OpenTelemetry recommends for calls, and finer ones below,
-/// because a quorum call often takes less than the smallest of them.
-const BOUNDS: [u64; 22] = [
+/// The upper bounds of the buckets. These are OpenTelemetry's recommended bounds for RPCs, plus
+/// finer ones because a quorum call often takes less than 5 ms.
+const BOUNDS_NANOS: [u64; 22] = [
     10 * MICROSECOND,
     25 * MICROSECOND,
     50 * MICROSECOND,
@@ -38,20 +38,20 @@ const BOUNDS: [u64; 22] = [
     10 * SECOND,
 ];
 
-/// Durations, counted by how long they are. To record one takes no lock, and usually no atomic operation that other threads
-/// have to wait for: most threads have counters of their own.
+/// A histogram of durations. Recording takes no lock and usually no contended atomic operation,
+/// because most threads have their own shard.
 #[derive(Debug, Default)]
 pub(super) struct Histogram {
-    own: [OnceLock<Box<Counts>>; THREADS],
-    /// Those of threads that have none of their own.
+    shards: [OnceLock<Box<Counts>>; THREAD_SHARDS],
+    /// Counters for threads without a shard.
     shared: Counts,
 }
 
 #[derive(Debug, Default)]
 #[repr(align(64))]
 struct Counts {
-    /// The last bucket has what is beyond all bounds.
-    buckets: [AtomicU64; BOUNDS.len() + 1],
+    /// The last bucket counts durations above the highest bound.
+    buckets: [AtomicU64; BOUNDS_NANOS.len() + 1],
     /// In nanoseconds.
     sum: AtomicU64,
 }
@@ -60,12 +60,12 @@ impl Histogram {
     #[inline]
     pub(super) fn record(&self, duration: Duration) {
         let nanoseconds = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
-        let bucket = BOUNDS.partition_point(|bound| *bound < nanoseconds);
-        match thread_number::own() {
-            Some(number) => {
-                let counts = self.own[number].get_or_init(Box::default);
-                add_alone(&counts.buckets[bucket], 1);
-                add_alone(&counts.sum, nanoseconds);
+        let bucket = BOUNDS_NANOS.partition_point(|bound| *bound < nanoseconds);
+        match thread_number::current_shard() {
+            Some(index) => {
+                let counts = self.shards[index].get_or_init(Box::default);
+                add_exclusive(&counts.buckets[bucket], 1);
+                add_exclusive(&counts.sum, nanoseconds);
             }
             None => {
                 self.shared.buckets[bucket].fetch_add(1, Ordering::Relaxed);
@@ -75,16 +75,22 @@ impl Histogram {
     }
 
     pub(super) fn read(&self) -> Buckets {
-        let mut counts = [0; BOUNDS.len() + 1];
+        let mut counts = [0; BOUNDS_NANOS.len() + 1];
         let mut sum = 0_u64;
-        let own = self.own.iter().filter_map(OnceLock::get).map(|own| &**own);
-        for part in own.chain([&self.shared]) {
+        let shards = self
+            .shards
+            .iter()
+            .filter_map(OnceLock::get)
+            .map(|shard| &**shard);
+        for part in shards.chain([&self.shared]) {
             for (count, bucket) in counts.iter_mut().zip(&part.buckets) {
                 *count += bucket.load(Ordering::Relaxed);
             }
             sum = sum.wrapping_add(part.sum.load(Ordering::Relaxed));
         }
-        let bounds = BOUNDS.iter().map(|bound| *bound as f64 / SECOND as f64);
+        let bounds = BOUNDS_NANOS
+            .iter()
+            .map(|bound| *bound as f64 / SECOND as f64);
         Buckets {
             sum: sum as f64 / SECOND as f64,
             counts: bounds.chain([f64::INFINITY]).zip(counts).collect(),
@@ -92,10 +98,10 @@ impl Histogram {
     }
 }
 
-/// Adds to a counter that no other thread changes.
+/// Adds to a single-writer counter without an atomic read-modify-write.
 #[inline]
-fn add_alone(counter: &AtomicU64, more: u64) {
-    let sum = counter.load(Ordering::Relaxed).wrapping_add(more);
+fn add_exclusive(counter: &AtomicU64, amount: u64) {
+    let sum = counter.load(Ordering::Relaxed).wrapping_add(amount);
     counter.store(sum, Ordering::Relaxed);
 }
 
@@ -104,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_duration_is_counted_in_the_first_bucket_whose_bound_is_not_below_it() {
+    fn bucket_upper_bounds_are_inclusive() {
         let histogram = Histogram::default();
         for micros in [0, 10, 11, 5_000, 10_000_000, 10_000_001] {
             histogram.record(Duration::from_micros(micros));
@@ -125,10 +131,10 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_lost_however_many_threads_record() {
+    fn no_counts_are_lost_with_more_threads_than_shards() {
         let histogram = Histogram::default();
         std::thread::scope(|scope| {
-            for _ in 0..3 * THREADS {
+            for _ in 0..3 * THREAD_SHARDS {
                 scope.spawn(|| {
                     for _ in 0..10_000 {
                         histogram.record(Duration::from_micros(1));
@@ -137,19 +143,22 @@ mod tests {
             }
         });
         let read = histogram.read();
-        let expected = 3 * THREADS as u64 * 10_000;
+        let expected = 3 * THREAD_SHARDS as u64 * 10_000;
         assert_eq!(read.count(), expected);
         assert!((read.sum - expected as f64 * 1e-6).abs() < 1e-6);
     }
 
     #[test]
-    fn the_bounds_rise_and_include_those_that_opentelemetry_recommends() {
-        assert!(BOUNDS.is_sorted());
+    fn bounds_are_sorted_and_include_opentelemetry_defaults() {
+        assert!(BOUNDS_NANOS.is_sorted());
         let recommended = [
             5, 10, 25, 50, 75, 100, 250, 500, 750, 1_000, 2_500, 5_000, 7_500, 10_000,
         ];
         for millis in recommended {
-            assert!(BOUNDS.contains(&(millis * MILLISECOND)), "{millis} ms");
+            assert!(
+                BOUNDS_NANOS.contains(&(millis * MILLISECOND)),
+                "{millis} ms"
+            );
         }
     }
 }

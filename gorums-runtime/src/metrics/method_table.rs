@@ -1,60 +1,60 @@
-//! What is kept for each method.
+//! A map from method names to their metrics.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use crate::support::Mutex;
 
-/// How many places there are. A power of two.
-const PLACES: usize = 128;
+/// The size of the lookup cache. Must be a power of two.
+const CACHE_SLOTS: usize = 128;
 
-/// In how many places a method may be.
-const PROBES: usize = 8;
+/// The number of slots to probe before falling back to the locked map.
+const MAX_PROBES: usize = 8;
 
-/// What is kept for each method, by the method's name, which is part of the program.
+/// A map keyed by static method names.
 ///
-/// A method is usually found by the address of its name, without a lock. The compiler may put several copies of a name
-/// into a program, so that one method may have several places.
+/// Most lookups hit a lock-free cache keyed by the address of the name. The compiler may emit
+/// several copies of a name, so one method may occupy several slots.
 #[derive(Debug)]
 pub(super) struct MethodTable<T> {
-    places: [OnceLock<(&'static str, Arc<T>)>; PLACES],
+    slots: [OnceLock<(&'static str, Arc<T>)>; CACHE_SLOTS],
     all: Mutex<BTreeMap<&'static str, Arc<T>>>,
 }
 
 impl<T> Default for MethodTable<T> {
     fn default() -> Self {
         Self {
-            places: [const { OnceLock::new() }; PLACES],
+            slots: [const { OnceLock::new() }; CACHE_SLOTS],
             all: Mutex::default(),
         }
     }
 }
 
 impl<T: Default> MethodTable<T> {
-    /// What is kept for the method of this name.
+    /// Calls `f` with the entry for `name`, creating the entry if needed.
     #[inline]
-    pub(super) fn with<R>(&self, name: &'static str, see: impl FnOnce(&Arc<T>) -> R) -> R {
+    pub(super) fn with<R>(&self, name: &'static str, f: impl FnOnce(&Arc<T>) -> R) -> R {
         // The upper bits of the product depend on all bits of the address.
         let hash = (name.as_ptr().addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let first = (hash >> (u64::BITS - PLACES.ilog2())) as usize;
-        for probe in 0..PROBES {
-            let place = &self.places[(first + probe) % PLACES];
-            let (known, kept) = place.get_or_init(|| (name, self.locked(name)));
-            if std::ptr::eq(*known, name) {
-                return see(kept);
+        let first = (hash >> (u64::BITS - CACHE_SLOTS.ilog2())) as usize;
+        for probe in 0..MAX_PROBES {
+            let slot = &self.slots[(first + probe) % CACHE_SLOTS];
+            let (key, value) = slot.get_or_init(|| (name, self.get_or_insert(name)));
+            if std::ptr::eq(*key, name) {
+                return f(value);
             }
         }
-        see(&self.locked(name))
+        f(&self.get_or_insert(name))
     }
 
     #[cold]
-    fn locked(&self, name: &'static str) -> Arc<T> {
+    fn get_or_insert(&self, name: &'static str) -> Arc<T> {
         Arc::clone(self.all.lock().entry(name).or_default())
     }
 }
 
 impl<T> MethodTable<T> {
-    /// All methods that were asked for, in the order of their names.
+    /// Returns all entries, sorted by method name.
     pub(super) fn all(&self) -> BTreeMap<&'static str, Arc<T>> {
         self.all.lock().clone()
     }
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_method_is_found_by_its_name_wherever_that_is() {
+    fn equal_names_at_different_addresses_share_an_entry() {
         let table = MethodTable::<AtomicUsize>::default();
         let names = (0..400).map(|number| format!("p.S/M{}", number % 200));
         let names: Vec<&'static str> = names.map(|name| &*name.leak()).collect();

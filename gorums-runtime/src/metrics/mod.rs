@@ -1,7 +1,8 @@
-//! How many calls there are, how long they take and how they fail: figures for monitoring.
+//! Metrics for monitoring: call counts, latencies, errors and queue sizes.
 //!
-//! [`Metrics`] has the figures of everything that it is given to: [managers](crate::ManagerBuilder::metrics) and
-//! [servers](crate::Server::metrics). For a [`System`](crate::System), give it to both.
+//! Create a [`Metrics`] registry and pass it to each [manager](crate::ManagerBuilder::metrics) and
+//! [server](crate::Server::metrics) that you want to monitor. For a [`System`](crate::System), pass
+//! it to both.
 //!
 //! ```no_run
 //! # async fn example(replica: impl IntoServer) -> Result<(), Box<dyn std::error::Error>> {
@@ -19,70 +20,73 @@
 //! # trait IntoServer { fn into_router(self) -> gorums_runtime::server::Router; }
 //! ```
 //!
-//! # How to export them
+//! # Exporting
 //!
-//! * **Prometheus**, and all that read its format, such as OpenTelemetry's collector: with the crate's feature
-//!   `prometheus`, [`Metrics`] is a `Collector` of the crate
-//!   [prometheus-client](https://docs.rs/prometheus-client): `registry.register_collector(Box::new(metrics.clone()))`. The
-//!   storage example serves them with `storage serve --metrics ADDRESS`.
-//! * **Anything else**: [`Metrics::snapshot`] returns all values as they are now.
+//! * **Prometheus** and compatible scrapers, such as the OpenTelemetry Collector: with the
+//!   `prometheus` feature, [`Metrics`] implements the `Collector` trait of
+//!   [prometheus-client](https://docs.rs/prometheus-client). Register it with
+//!   `registry.register_collector(Box::new(metrics.clone()))`. The storage example serves its
+//!   metrics with `storage serve --metrics ADDRESS`.
+//! * **Other systems**: [`Metrics::snapshot`] returns all current values.
 //!
 //! # All metrics
 //!
-//! Names and units are those of OpenTelemetry's conventions for RPCs, where these have one: the names that begin with
-//! `rpc.`. Prometheus has `_` in place of `.`, the unit at the end, if it is seconds or bytes, and `_total` after that of
-//! counters: `rpc_client_call_duration_seconds`, `gorums_client_node_errors_total`.
+//! Metrics whose names start with `rpc.` follow OpenTelemetry's semantic conventions for RPCs.
+//! Prometheus names use `_` instead of `.` and end with the unit if it is seconds or bytes.
+//! Counters also get the suffix `_total`. Examples are `rpc_client_call_duration_seconds` and
+//! `gorums_client_node_errors_total`.
 //!
 //! | metric | type | unit | labels | what it measures |
 //! |---|---|---|---|---|
-//! | `rpc.client.call.duration` | histogram | `s` | `rpc.system.name`, `rpc.method`, `gorums.outcome`, `error.type` | how long calls took, from their start until they ended; of all types, to one node or several |
+//! | `rpc.client.call.duration` | histogram | `s` | `rpc.system.name`, `rpc.method`, `gorums.outcome`, `error.type` | duration of calls from start to end, for all call types, to one node or several |
 //! | `gorums.client.active_calls` | gauge | `{call}` | `rpc.method` | calls in flight |
-//! | `gorums.client.node.reply.duration` | histogram | `s` | *node* | how long a node took to answer calls with one reply, without the time until its stream was open; also after the call was decided |
-//! | `gorums.client.node.errors` | counter | `{error}` | *node*, `rpc.response.status_code` | calls that failed on a node: those that [`NodeErrors`](crate::errors::NodeErrors) reports |
+//! | `gorums.client.node.reply.duration` | histogram | `s` | *node* | reply latency of a node, for calls with a single reply; excludes the time to open the stream, and includes replies that arrive after the call is decided |
+//! | `gorums.client.node.errors` | counter | `{error}` | *node*, `rpc.response.status_code` | calls that failed on a node, as reported by [`NodeErrors`](crate::errors::NodeErrors) |
 //! | `gorums.client.node.connected` | gauge | `1` | *node* | 1 while the node stream is open, otherwise 0; see [`Connectivity`](crate::Connectivity) |
-//! | `gorums.client.node.connections` | counter | `{connection}` | *node* | node streams that were opened; beyond the first these are reconnections |
-//! | `gorums.client.node.connection_failures` | counter | `{failure}` | *node* | node streams that broke, or could not be opened |
-//! | `gorums.client.node.queue.messages` | gauge | `{message}` | *node* | messages that wait to be sent on the node stream |
-//! | `gorums.client.node.queue.messages.limit` | gauge | `{message}` | *node* | the most that may: [`queue_limit`](crate::ManagerBuilder::queue_limit) |
-//! | `gorums.client.node.queue.size` | gauge | `By` | *node* | bytes of these messages |
-//! | `gorums.client.node.queue.size.limit` | gauge | `By` | *node* | the most bytes |
-//! | `gorums.client.node.stragglers` | gauge | `{call}` | *node* | decided calls that go on at the node, which has not answered yet |
-//! | `gorums.client.node.dropped_one_way_calls` | counter | `{call}` | *node* | detached one-way calls that were dropped because there was no room for them |
-//! | `rpc.server.call.duration` | histogram | `s` | `rpc.system.name`, `rpc.method`, `rpc.response.status_code`, `error.type` | how long handlers took; calls that no handler got count as 0 s |
-//! | `gorums.server.wait.duration` | histogram | `s` | `rpc.method` | how long requests on node streams waited for their turn, of those that had to wait |
-//! | `gorums.server.waiting_requests` | gauge | `{request}` | | requests on node streams that wait for their turn |
+//! | `gorums.client.node.connections` | counter | `{connection}` | *node* | node streams opened; all but the first are reconnections |
+//! | `gorums.client.node.connection_failures` | counter | `{failure}` | *node* | node streams that failed or could not be opened |
+//! | `gorums.client.node.queue.messages` | gauge | `{message}` | *node* | messages in the send queue of the node stream |
+//! | `gorums.client.node.queue.messages.limit` | gauge | `{message}` | *node* | maximum number of queued messages; see [`queue_limit`](crate::ManagerBuilder::queue_limit) |
+//! | `gorums.client.node.queue.size` | gauge | `By` | *node* | bytes in the send queue |
+//! | `gorums.client.node.queue.size.limit` | gauge | `By` | *node* | maximum number of queued bytes |
+//! | `gorums.client.node.stragglers` | gauge | `{call}` | *node* | decided calls that the node has not answered yet |
+//! | `gorums.client.node.dropped_one_way_calls` | counter | `{call}` | *node* | detached one-way calls dropped for lack of capacity |
+//! | `rpc.server.call.duration` | histogram | `s` | `rpc.system.name`, `rpc.method`, `rpc.response.status_code`, `error.type` | duration of handlers; calls rejected before reaching a handler count as 0 s |
+//! | `gorums.server.wait.duration` | histogram | `s` | `rpc.method` | time that requests on node streams waited for dispatch, excluding those dispatched at once |
+//! | `gorums.server.waiting_requests` | gauge | `{request}` | | requests on node streams waiting for dispatch |
 //! | `gorums.server.streams` | gauge | `{stream}` | | open node streams |
 //! | `gorums.server.unread.size` | gauge | `By` | | bytes of replies that clients with an IP address have not read |
 //!
-//! With [`Transport::Grpc`](crate::Transport::Grpc), the three metrics of connections are there with
-//! [`keep_connected`](crate::ManagerBuilder::keep_connected) only.
+//! With [`Transport::Grpc`](crate::Transport::Grpc), the three connection metrics are only reported
+//! if [`keep_connected`](crate::ManagerBuilder::keep_connected) is set.
 //!
-//! # Labels, and how many values they may have
+//! # Labels and cardinality
 //!
-//! Nobody outside of the process can make a series, other than with one of a fixed set of labels.
+//! Cardinality is bounded: a remote peer can only create series from a fixed set of label values.
 //!
 //! | label | values |
 //! |---|---|
 //! | `rpc.system.name` | `grpc` |
-//! | `rpc.method` | the methods that the program calls, and those that the server has, such as `register.Register/Read`. All other methods that clients ask for count as `_OTHER` |
+//! | `rpc.method` | the methods that the program calls or serves, such as `register.Register/Read`. Unknown methods requested by clients are reported as `_OTHER` |
 //! | `gorums.outcome` | the ten names of [`CallOutcome`](crate::interceptors::CallOutcome), such as `decided` |
-//! | `rpc.response.status_code` | the 17 names of gRPC, such as `DEADLINE_EXCEEDED` |
-//! | `error.type` | of a call that failed: its outcome; at a server: its code, if that is one of those that are the server's fault |
-//! | *node*: `gorums.node.id`, `server.address`, `server.port` | the nodes that the manager has; a node that it no longer has leaves the metrics once no handle is left. All [clients](crate::server::Clients) that a server calls count as one node, `clients` |
+//! | `rpc.response.status_code` | the 17 gRPC status codes, such as `DEADLINE_EXCEEDED` |
+//! | `error.type` | on a client, the outcome of a failed call; on a server, the status code if it indicates a server error |
+//! | *node*: `gorums.node.id`, `server.address`, `server.port` | the manager's nodes. The series of a removed node disappear when its last handle is dropped. All [clients](crate::server::Clients) that a server calls are reported as one node, `clients` |
 //!
-//! Managers that share the metrics share the series, too: if several have a node with the same id and address, its
-//! `connected` is the number of its open streams, and the limits of its queues add up.
+//! Managers that share a registry also share series. If several have a node with the same id and
+//! address, the values are summed: `connected` is the number of open streams, and the queue limits
+//! add up.
 //!
-//! # What they cost
+//! # Overhead
 //!
-//! The runtime counts in variables of its own, of which most threads have their own, and reads gauges when a snapshot is
-//! taken. Of handlers that end at once, one after the other on one stream, one in eight is timed; the seven after it count as
-//! long as it took. `docs/benchmarks.md` has the measured cost. The common facades cost more for each value: the Prometheus exporter of
-//! the crate `metrics` keeps each duration with its time until it is scraped, and OpenTelemetry's SDK looks up the labels each
-//! time. Interceptors would allocate for each call.
-
-// Owns what is measured, and the names. Imports `identity`. Does not know what reports to it: calls, nodes and servers hold
-// the meters. Without the crate's feature `metrics`, `off.rs` takes the place of this file.
+//! Counters are stored in the runtime, mostly per thread, and gauges are only read when a snapshot
+//! is taken. When handlers on one stream complete back to back without yielding, one in eight is
+//! timed, and its duration is also recorded for the next seven. See `docs/benchmarks.md` for the
+//! measured overhead.
+//!
+//! The common metrics facades cost more per value. The Prometheus exporter of the `metrics` crate
+//! stores each duration with a timestamp until the next scrape, and the OpenTelemetry SDK looks up
+//! the labels every time. An interceptor would allocate for each call.
 
 mod catalogue;
 mod client;

@@ -1,4 +1,4 @@
-//! The meters without the crate's feature `metrics`: they measure nothing, and cost nothing.
+//! No-op recorders, used when the `metrics` feature is disabled.
 
 mod failures;
 

@@ -1,4 +1,4 @@
-//! The metrics as Prometheus has them.
+//! Export to Prometheus.
 
 use std::fmt;
 
@@ -11,8 +11,9 @@ use super::{Description, Kind, Metrics, Sample, Value};
 
 /// Encodes all metrics at each scrape.
 ///
-/// Prometheus has `_` where OpenTelemetry has `.`, and a name ends with its unit, and that of a counter with `_total`:
-/// `rpc.client.call.duration` becomes `rpc_client_call_duration_seconds`.
+/// Names follow the Prometheus conventions: `_` replaces `.`, the unit is appended, and counters
+/// end in `_total`. For example, `rpc.client.call.duration` becomes
+/// `rpc_client_call_duration_seconds`.
 impl Collector for Metrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         for family in self.snapshot() {
@@ -31,9 +32,10 @@ impl Collector for Metrics {
                     .iter()
                     .map(|(name, value)| (underscored(name), &**value))
                     .collect();
-                match labels.is_empty() {
-                    true => encode(value, &mut metric)?,
-                    false => encode(value, &mut metric.encode_family(&labels)?)?,
+                if labels.is_empty() {
+                    encode(value, &mut metric)?
+                } else {
+                    encode(value, &mut metric.encode_family(&labels)?)?
                 }
             }
         }
@@ -56,7 +58,7 @@ fn underscored(name: &str) -> String {
     name.replace('.', "_")
 }
 
-/// The unit, if names end with it.
+/// Returns the unit to append to the metric name, if any.
 fn unit_of(unit: &str) -> Option<Unit> {
     match unit {
         "s" => Some(Unit::Seconds),

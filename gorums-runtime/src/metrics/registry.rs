@@ -1,34 +1,37 @@
-//! The figures of managers and servers.
+//! The metrics registry.
 
 use std::fmt;
 use std::sync::Arc;
 
-use super::client::ClientFigures;
-use super::server::ServerFigures;
+use super::client::ClientMetrics;
+use super::server::ServerMetrics;
 use super::snapshot::{Family, Samples};
 use super::sources::{Source, Sources};
 
-/// The figures of the managers and servers that it is given to. See the [module](crate::metrics) for what they are.
+/// A registry that collects the metrics of managers and servers.
 ///
-/// A cheap handle: clones are the same figures. The figures are kept while there is a handle.
+/// See the [module documentation](crate::metrics) for the list of metrics.
+///
+/// Clones are cheap and share the same registry, which lives until the last clone is dropped.
 #[derive(Clone, Default)]
-pub struct Metrics(Arc<Figures>);
+pub struct Metrics(Arc<Registry>);
 
 #[derive(Default)]
-struct Figures {
-    client: ClientFigures,
-    server: ServerFigures,
-    /// The nodes and servers that are there.
+struct Registry {
+    client: ClientMetrics,
+    server: ServerMetrics,
+    /// The live nodes and servers.
     sources: Sources,
 }
 
 impl Metrics {
-    /// Creates figures of nothing yet.
+    /// Creates an empty registry.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The values of all metrics now, in the order of the module's table. Metrics without values are left out.
+    /// Returns the current values of all metrics, in the order of the table in the module
+    /// documentation. Metrics without samples are omitted.
     ///
     /// ```
     /// use gorums_runtime::metrics::{Metrics, Value};
@@ -52,17 +55,17 @@ impl Metrics {
         samples.into_families()
     }
 
-    /// Samples `source` while it lives.
+    /// Includes `source` in snapshots until it is dropped.
     pub(super) fn watch(&self, source: &Arc<impl Source + 'static>) {
         let source = Arc::downgrade(source);
         self.0.sources.add(source);
     }
 
-    pub(super) fn client(&self) -> &ClientFigures {
+    pub(super) fn client(&self) -> &ClientMetrics {
         &self.0.client
     }
 
-    pub(super) fn server(&self) -> &ServerFigures {
+    pub(super) fn server(&self) -> &ServerMetrics {
         &self.0.server
     }
 }

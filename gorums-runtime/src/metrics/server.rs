@@ -1,4 +1,4 @@
-//! What is measured of the calls that this process serves.
+//! Storage for server-side metrics.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -13,26 +13,27 @@ use super::histogram::Histogram;
 use super::method_table::MethodTable;
 use super::snapshot::Samples;
 
-/// All methods that a server does not know. Clients choose their names, which therefore are no labels.
-pub(super) const UNKNOWN: &str = "_OTHER";
+/// The label for all unknown methods. Clients choose those names, so using them as labels would
+/// allow unbounded cardinality.
+pub(super) const UNKNOWN_METHOD: &str = "_OTHER";
 
-/// What is measured of the calls that this process serves.
+/// Metrics for incoming calls.
 #[derive(Debug, Default)]
-pub(super) struct ServerFigures {
-    methods: MethodTable<ServedMethod>,
+pub(super) struct ServerMetrics {
+    methods: MethodTable<ServerMethodMetrics>,
     pub(super) waiting: AtomicUsize,
 }
 
-/// What is measured of the calls of one method.
+/// Metrics for incoming calls to one method.
 #[derive(Debug, Default)]
-pub(super) struct ServedMethod {
-    /// By status code, once a call has had it.
+pub(super) struct ServerMethodMetrics {
+    /// Handler durations by status code, allocated on first use.
     durations: ByCode<OnceLock<Box<Histogram>>>,
     pub(super) waits: Histogram,
 }
 
-impl ServerFigures {
-    pub(super) fn method(&self, name: &'static str) -> Arc<ServedMethod> {
+impl ServerMetrics {
+    pub(super) fn method(&self, name: &'static str) -> Arc<ServerMethodMetrics> {
         self.methods.with(name, Arc::clone)
     }
 
@@ -42,21 +43,21 @@ impl ServerFigures {
             let waiting = self.waiting.load(Ordering::Relaxed);
             samples.gauge(&SERVER_WAITING, Vec::new(), waiting);
         }
-        for (method, figures) in methods {
-            figures.sample(method, samples);
+        for (method, series) in methods {
+            series.sample(method, samples);
         }
     }
 }
 
-impl ServedMethod {
-    /// Counts a handler that has ended.
+impl ServerMethodMetrics {
+    /// Records the status code and duration of a finished handler.
     #[inline]
     pub(super) fn record(&self, code: Code, duration: Duration) {
         let durations = self.durations.of(code);
         durations.get_or_init(Box::default).record(duration);
     }
 
-    /// Counts a call that no handler gets.
+    /// Counts a call that was rejected before it reached a handler.
     pub(super) fn refuse(&self, code: Code) {
         self.record(code, Duration::ZERO);
     }

@@ -1,4 +1,4 @@
-//! What servers report to. Without metrics, that costs nothing.
+//! Recorders for servers. They do nothing when metrics are disabled.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -7,10 +7,10 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use super::Metrics;
-use super::server::{ServedMethod, UNKNOWN};
+use super::server::{ServerMethodMetrics, UNKNOWN_METHOD};
 use super::sources::Source;
 
-/// Measures the calls that a server serves.
+/// Recorder for the calls to one server.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ServerMeter(Option<Metrics>);
 
@@ -19,7 +19,7 @@ impl ServerMeter {
         Self(Some(metrics.clone()))
     }
 
-    /// Measures the calls of the method of this name.
+    /// Creates a recorder for the named method.
     pub(crate) fn method(&self, name: &'static str) -> HandlerMeter {
         let metrics = self.0.as_ref();
         HandlerMeter {
@@ -27,27 +27,30 @@ impl ServerMeter {
         }
     }
 
-    /// Counts a call of a method that the server does not know.
+    /// Counts a call to an unknown method.
     pub(crate) fn refuse_unknown(&self) {
         if let Some(metrics) = &self.0 {
-            metrics.server().method(UNKNOWN).refuse(Code::Unimplemented);
+            metrics
+                .server()
+                .method(UNKNOWN_METHOD)
+                .refuse(Code::Unimplemented);
         }
     }
 
-    /// Changes how many requests wait for their turn, from `before` to `now` on one stream.
+    /// Records that the number of queued requests on one stream changed from `before` to `now`.
     #[inline]
     pub(crate) fn note_waiting(&self, before: &mut usize, now: usize) {
         if let Some(metrics) = &self.0
             && *before != now
         {
             let waiting = &metrics.server().waiting;
-            // Wraps around if there are fewer.
+            // Wrapping addition also handles a decrease.
             waiting.fetch_add(now.wrapping_sub(*before), Ordering::Relaxed);
             *before = now;
         }
     }
 
-    /// Samples `server` while it lives.
+    /// Includes `server` in snapshots until it is dropped.
     pub(crate) fn watch(&self, server: &Arc<impl Source + 'static>) {
         if let Some(metrics) = &self.0 {
             metrics.watch(server);
@@ -55,20 +58,20 @@ impl ServerMeter {
     }
 }
 
-/// Measures the calls of one method that a server serves.
+/// Recorder for incoming calls to one method.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HandlerMeter {
-    pub(super) method: Option<Arc<ServedMethod>>,
+    pub(super) method: Option<Arc<ServerMethodMetrics>>,
 }
 
 impl HandlerMeter {
-    /// Begins to measure how long a request waits.
+    /// Starts timing a request's wait for dispatch.
     #[inline]
     pub(crate) fn wait(&self) -> WaitTimer {
         WaitTimer(self.method.is_some().then(Instant::now))
     }
 
-    /// Counts a request that has waited.
+    /// Records how long a request waited for dispatch.
     #[inline]
     pub(crate) fn waited(&self, timer: &WaitTimer) {
         if let (Some(method), WaitTimer(Some(since))) = (&self.method, timer) {
@@ -76,7 +79,7 @@ impl HandlerMeter {
         }
     }
 
-    /// Counts a call that no handler gets.
+    /// Counts a call that was rejected before it reached a handler.
     #[inline]
     pub(crate) fn refuse(&self, status: &Status) {
         if let Some(method) = &self.method {
@@ -85,6 +88,6 @@ impl HandlerMeter {
     }
 }
 
-/// Since when a request waits.
+/// The time at which a request was queued.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct WaitTimer(Option<Instant>);

@@ -1,24 +1,24 @@
-//! The values of the metrics at one time.
+//! Point-in-time snapshots of the metrics.
 
 use std::collections::BTreeMap;
 
 use super::catalogue::Description;
 
-/// A metric, and its values at one time.
+/// A metric and its samples at the time of a snapshot.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Family {
-    /// What the metric measures.
+    /// The name, unit and type of the metric.
     pub description: &'static Description,
-    /// One sample for each set of labels, in the order of the labels. No two have the same labels.
+    /// One sample for each distinct label set, sorted by labels.
     pub samples: Vec<Sample>,
 }
 
-/// A value of a metric.
+/// The value of a metric for one label set.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Sample {
-    /// The names of the labels, such as `rpc.method`, and their values.
+    /// The label names, such as `rpc.method`, and their values.
     pub labels: Labels,
     /// The value.
     pub value: Value,
@@ -27,15 +27,15 @@ pub struct Sample {
 /// The labels of a sample.
 pub type Labels = Vec<(&'static str, String)>;
 
-/// A value of a metric.
+/// The value of a sample.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Value {
-    /// How often something has happened.
+    /// A cumulative count of events.
     Counter(u64),
-    /// How much there is now.
+    /// A current value that can go up and down.
     Gauge(u64),
-    /// How long something took, each time.
+    /// A distribution of durations.
     Histogram(Buckets),
 }
 
@@ -43,7 +43,7 @@ pub enum Value {
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Buckets {
-    /// The upper bound of each bucket, in seconds, and how many durations are in it and in no bucket before it. The last
+    /// The upper bound in seconds and the count of each bucket. Counts are not cumulative. The last
     /// bound is infinite.
     pub counts: Vec<(f64, u64)>,
     /// The sum of all durations, in seconds.
@@ -51,7 +51,7 @@ pub struct Buckets {
 }
 
 impl Buckets {
-    /// The number of durations.
+    /// Returns the total number of recorded durations.
     pub fn count(&self) -> u64 {
         self.counts.iter().map(|(_, count)| count).sum()
     }
@@ -65,20 +65,21 @@ impl Buckets {
 }
 
 impl Value {
-    /// Adds a value with the same labels. Two managers of one process may have the same node, for example.
+    /// Merges a value that has the same labels, for example from another manager with the same
+    /// node.
     fn add(&mut self, other: &Self) {
         match (self, other) {
             (Self::Counter(sum), Self::Counter(more)) | (Self::Gauge(sum), Self::Gauge(more)) => {
                 *sum = sum.saturating_add(*more);
             }
             (Self::Histogram(sum), Self::Histogram(more)) => sum.add(more),
-            // Values of one metric are of one kind.
+            // All values of a metric have the same kind.
             _ => {}
         }
     }
 }
 
-/// The samples that have been taken so far.
+/// A snapshot under construction.
 #[derive(Debug, Default)]
 pub(crate) struct Samples(BTreeMap<usize, BTreeMap<Labels, Value>>);
 
@@ -108,7 +109,7 @@ impl Samples {
         }
     }
 
-    /// The samples by metric, in the order of the catalogue. Metrics without samples are left out.
+    /// Groups the samples by metric, in declaration order. Metrics without samples are omitted.
     pub(super) fn into_families(self) -> Vec<Family> {
         let families = self.0.into_iter();
         let families = families.filter_map(|(position, samples)| {
@@ -130,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn samples_with_the_same_labels_are_added_up() {
+    fn samples_with_equal_labels_are_summed() {
         let mut samples = Samples::default();
         let labels = |node: &str| vec![("gorums.node.id", node.to_owned())];
         samples.counter(&NODE_ERRORS, labels("2"), 5);

@@ -1,4 +1,4 @@
-//! Where values come from that are kept anyway, and read when a snapshot is taken.
+//! Objects whose state is read when a snapshot is taken.
 
 use std::fmt;
 use std::sync::{Arc, Weak};
@@ -6,23 +6,23 @@ use std::sync::{Arc, Weak};
 use super::snapshot::Samples;
 use crate::support::Mutex;
 
-/// Something whose state is sampled when a snapshot is taken.
+/// An object, such as a node or server, that contributes samples to snapshots.
 pub(crate) trait Source: Send + Sync {
-    /// Adds its values.
+    /// Adds the current values to `samples`.
     fn sample(&self, samples: &mut Samples);
 }
 
-/// How many sources there may be before those that are gone are looked for.
-const FEW: usize = 16;
+/// The minimum list length at which dropped sources are purged.
+const MIN_PURGE_LEN: usize = 16;
 
-/// The sources that there are. They are sampled for as long as they live.
+/// Weak references to the registered sources.
 #[derive(Default)]
 pub(super) struct Sources(Mutex<SourceList>);
 
 #[derive(Default)]
 struct SourceList {
     sources: Vec<Weak<dyn Source>>,
-    /// How many there may be before those that are gone are looked for.
+    /// The list length that triggers the next purge of dropped sources.
     purge_at: usize,
 }
 
@@ -31,13 +31,13 @@ impl Sources {
         let mut list = self.0.lock();
         if list.sources.len() >= list.purge_at {
             list.sources.retain(|source| source.strong_count() > 0);
-            list.purge_at = FEW.max(2 * list.sources.len());
+            list.purge_at = MIN_PURGE_LEN.max(2 * list.sources.len());
         }
         list.sources.push(source);
     }
 
     pub(super) fn sample(&self, samples: &mut Samples) {
-        // A source may go while it is sampled, so the lock is released first.
+        // This may drop the last reference to a source, so release the lock first.
         let alive: Vec<Arc<dyn Source>> = {
             let list = self.0.lock();
             list.sources.iter().filter_map(Weak::upgrade).collect()
@@ -68,15 +68,15 @@ mod tests {
     }
 
     #[test]
-    fn sources_that_are_gone_are_not_kept() {
+    fn dropped_sources_are_purged() {
         let sources = Sources::default();
-        let stays: Arc<dyn Source> = Arc::new(One);
-        sources.add(Arc::downgrade(&stays));
+        let live: Arc<dyn Source> = Arc::new(One);
+        sources.add(Arc::downgrade(&live));
         for _ in 0..1000 {
-            let goes: Arc<dyn Source> = Arc::new(One);
-            sources.add(Arc::downgrade(&goes));
+            let dropped: Arc<dyn Source> = Arc::new(One);
+            sources.add(Arc::downgrade(&dropped));
         }
-        assert!(sources.0.lock().sources.len() <= FEW);
+        assert!(sources.0.lock().sources.len() <= MIN_PURGE_LEN);
         let mut samples = Samples::default();
         sources.sample(&mut samples);
         let families = samples.into_families();

@@ -1,21 +1,21 @@
-//! Numbers of threads, by which each has counters of its own.
+//! Assignment of counter shards to threads.
 
 use crate::support::Mutex;
 
-/// How many threads may have counters of their own at once. Others share theirs.
-pub(super) const THREADS: usize = 16;
+/// The number of per-thread shards. Additional threads share one set of counters.
+pub(super) const THREAD_SHARDS: usize = 16;
 
-/// The numbers that running threads have.
-static TAKEN: Mutex<[bool; THREADS]> = Mutex::new([false; THREADS]);
+/// The shards that are assigned to running threads.
+static TAKEN: Mutex<[bool; THREAD_SHARDS]> = Mutex::new([false; THREAD_SHARDS]);
 
 thread_local! {
-    static NUMBER: Number = Number::take();
+    static SHARD: ShardGuard = ShardGuard::take();
 }
 
-/// The number of a thread, until the thread ends.
-struct Number(Option<usize>);
+/// A thread's shard index, released when the thread exits.
+struct ShardGuard(Option<usize>);
 
-impl Number {
+impl ShardGuard {
     fn take() -> Self {
         let mut taken = TAKEN.lock();
         let free = taken.iter().position(|taken| !taken);
@@ -26,19 +26,19 @@ impl Number {
     }
 }
 
-impl Drop for Number {
+impl Drop for ShardGuard {
     fn drop(&mut self) {
-        if let Some(number) = self.0 {
-            TAKEN.lock()[number] = false;
+        if let Some(shard) = self.0 {
+            TAKEN.lock()[shard] = false;
         }
     }
 }
 
-/// A number below [`THREADS`] that no other thread has while this one runs. `None` if there are too many threads, or this one
-/// is ending.
+/// Returns a shard index below [`THREAD_SHARDS`] that is exclusive to the current thread. Returns
+/// `None` if no shard was free or the thread is exiting.
 #[inline]
-pub(super) fn own() -> Option<usize> {
-    NUMBER.try_with(|number| number.0).ok().flatten()
+pub(super) fn current_shard() -> Option<usize> {
+    SHARD.try_with(|shard| shard.0).ok().flatten()
 }
 
 #[cfg(test)]
@@ -50,24 +50,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_two_threads_have_a_number_at_once_and_ended_ones_leave_theirs() {
+    fn shards_are_exclusive_and_released_on_thread_exit() {
         for _ in 0..3 {
-            let all = Barrier::new(2 * THREADS);
-            let numbers = thread::scope(|scope| {
-                let threads = [(); 2 * THREADS].map(|()| {
+            let all = Barrier::new(2 * THREAD_SHARDS);
+            let shards = thread::scope(|scope| {
+                let threads = [(); 2 * THREAD_SHARDS].map(|()| {
                     scope.spawn(|| {
-                        let number = own();
+                        let shard = current_shard();
                         all.wait();
-                        number
+                        shard
                     })
                 });
                 threads.map(|thread| thread.join().expect("no panic"))
             });
-            let owned: Vec<usize> = numbers.into_iter().flatten().collect();
+            let owned: Vec<usize> = shards.into_iter().flatten().collect();
             let distinct: BTreeSet<_> = owned.iter().collect();
             assert_eq!(distinct.len(), owned.len());
-            // Other tests may have some.
-            assert!(!owned.is_empty() && owned.len() <= THREADS);
+            // Concurrent tests may hold some of the shards.
+            assert!(!owned.is_empty() && owned.len() <= THREAD_SHARDS);
         }
     }
 }

@@ -1,54 +1,51 @@
-//! How much hedging is left.
+//! The token bucket that limits hedging.
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A bucket of tokens, of which each call brings a part and each hedge takes one.
+/// A token bucket. Each call adds a fraction of a token, and each hedged request takes one.
+///
+/// All fields are in thousandths of a token.
 pub(super) struct Budget {
-    /// In thousandths.
     tokens: AtomicU64,
-    /// What a call brings, in thousandths.
-    share: u64,
-    /// How many fit in, in thousandths.
-    most: u64,
+    per_call: u64,
+    max_tokens: u64,
 }
 
 const TOKEN: u64 = 1000;
 
 impl Budget {
-    /// What a call brings by default.
-    pub(super) const SHARE: f64 = 0.1;
-    /// How many tokens there are at most by default.
-    pub(super) const MOST: u32 = 10;
+    pub(super) const DEFAULT_TOKENS_PER_CALL: f64 = 0.1;
+    pub(super) const DEFAULT_MAX_TOKENS: u32 = 10;
 
-    /// A full bucket.
-    pub(super) fn new(share: f64, most: u32) -> Self {
-        let most = u64::from(most) * TOKEN;
+    /// Creates a full bucket.
+    pub(super) fn new(per_call: f64, max_tokens: u32) -> Self {
+        let max_tokens = u64::from(max_tokens) * TOKEN;
         Self {
-            tokens: AtomicU64::new(most),
-            // Saturates.
-            share: (share * TOKEN as f64).round() as u64,
-            most,
+            tokens: AtomicU64::new(max_tokens),
+            // The cast saturates.
+            per_call: (per_call * TOKEN as f64).round() as u64,
+            max_tokens,
         }
     }
 
-    /// A full bucket of the same size.
+    /// Creates a full bucket with the same settings.
     pub(super) fn fresh(&self) -> Self {
         Self {
-            tokens: AtomicU64::new(self.most),
+            tokens: AtomicU64::new(self.max_tokens),
             ..*self
         }
     }
 
-    /// Adds what a call brings.
+    /// Adds the tokens for one call.
     pub(super) fn refill(&self) {
-        // The full bucket is the usual case, and is not written to.
-        if self.tokens.load(Ordering::Relaxed) < self.most {
-            self.update(|tokens| tokens.saturating_add(self.share).min(self.most));
+        // The bucket is usually full, so avoid a contended write.
+        if self.tokens.load(Ordering::Relaxed) < self.max_tokens {
+            self.update(|tokens| tokens.saturating_add(self.per_call).min(self.max_tokens));
         }
     }
 
-    /// Takes up to `wanted` tokens. Returns how many there were.
+    /// Takes up to `wanted` tokens and returns the number taken.
     pub(super) fn take(&self, wanted: usize) -> usize {
         let wanted = u64::try_from(wanted).unwrap_or(u64::MAX);
         let taken = |tokens: u64| (tokens / TOKEN).min(wanted);
@@ -56,7 +53,7 @@ impl Budget {
         usize::try_from(taken(before)).unwrap_or(usize::MAX)
     }
 
-    /// Changes the number of tokens. Returns what it was.
+    /// Updates the token count and returns its previous value.
     fn update(&self, change: impl Fn(u64) -> u64) -> u64 {
         let changed = |tokens| Some(change(tokens));
         let before = self
@@ -78,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_call_brings_its_share_and_each_hedge_takes_a_token() {
+    fn calls_add_tokens_and_hedges_take_them() {
         let budget = Budget::new(0.25, 2);
         assert_eq!((budget.take(1), budget.take(5), budget.take(1)), (1, 1, 0));
         for _ in 0..3 {
@@ -90,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn the_budget_does_not_grow_beyond_its_size() {
+    fn tokens_are_capped_at_the_maximum() {
         let budget = Budget::new(1e300, 2);
         for _ in 0..5 {
             budget.refill();

@@ -1,4 +1,4 @@
-//! When a node is late.
+//! The hedging delay.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use super::window::Window;
 use crate::identity::NodeId;
 use crate::support::Mutex;
 
-/// When a node is late.
+/// The time to wait for a node before sending a hedged request.
 #[derive(Debug)]
 pub(super) enum Delay {
     Fixed(Duration),
@@ -17,7 +17,7 @@ pub(super) enum Delay {
 #[derive(Debug)]
 pub(super) struct Percentile {
     share: f64,
-    unknown: Duration,
+    fallback: Duration,
     windows: Mutex<HashMap<NodeId, Window>>,
 }
 
@@ -26,20 +26,20 @@ impl Delay {
         Self::Fixed(delay)
     }
 
-    /// So late as this share of the node's own replies; `unknown` as long as there are few.
-    pub(super) fn percentile(share: f64, unknown: Duration) -> Self {
+    /// Uses a percentile of each node's latency, or `fallback` until there are enough samples.
+    pub(super) fn percentile(share: f64, fallback: Duration) -> Self {
         Self::Percentile(Percentile {
             share,
-            unknown,
+            fallback,
             windows: Mutex::default(),
         })
     }
 
-    /// The same, without knowledge of any node.
+    /// Returns a copy of the settings without the recorded latencies.
     pub(super) fn without_measurements(&self) -> Self {
         match self {
             Self::Fixed(delay) => Self::Fixed(*delay),
-            Self::Percentile(it) => Self::percentile(it.share, it.unknown),
+            Self::Percentile(it) => Self::percentile(it.share, it.fallback),
         }
     }
 
@@ -50,7 +50,7 @@ impl Delay {
                 let mut windows = it.windows.lock();
                 let window = windows.get_mut(&node);
                 let measured = window.and_then(|window| window.percentile(it.share));
-                measured.unwrap_or(it.unknown)
+                measured.unwrap_or(it.fallback)
             }
         }
     }

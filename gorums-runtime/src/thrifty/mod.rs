@@ -1,7 +1,4 @@
-//! Calls that go to some of the nodes first.
-//!
-//! Owns what the calls of one [`Thrifty`] have in common: how a quorum is picked, when it is late, and how much hedging is
-//! left. Imports `identity`. Does not know nodes or calls.
+//! Thrifty and hedged calls: quorum selection, the hedging delay and the hedging budget.
 
 mod budget;
 mod delay;
@@ -22,18 +19,22 @@ pub(crate) use strategy::Pick;
 use strategy::Strategy;
 pub use strategy::StrategyError;
 
-/// How calls go to one quorum instead of to all nodes, and to others when it does not answer.
+/// A policy that sends a call to one quorum first, and to other nodes only when needed.
 ///
-/// A thrifty call sends its request to a quorum that it picks. It replaces a node of it that fails, at once. With
-/// [`hedge_after`](Self::hedge_after) it also replaces a node that is late, and then takes whichever reply comes first: it is
-/// hedged (Dean and Barroso 2013). If all nodes that it has contacted have answered, and the call is not decided, it
-/// contacts all others.
+/// A thrifty call picks a quorum and sends the request to those nodes. If one of them fails, the
+/// call immediately contacts a replacement. With [`hedge_after`](Self::hedge_after), it also
+/// contacts a replacement for a slow node and uses whichever reply arrives first. This is known as
+/// hedging (Dean and Barroso 2013). If all contacted nodes have answered and the call is still
+/// undecided, it contacts all remaining nodes.
 ///
-/// All other rules of a call stay. A node gets the request at most once, and one that was not contacted neither replies nor
-/// fails. Deadlines, interceptors and [`cancel_rest`](crate::CallOptions::cancel_rest) apply as always. A method has to be
-/// declared idempotent in its proto; see [`CallOptions::with_thrifty`](crate::CallOptions::with_thrifty).
+/// Otherwise, a thrifty call behaves like any other. Each node receives the request at most once,
+/// and a node that was not contacted counts as neither a reply nor a failure. Deadlines,
+/// interceptors and [`cancel_rest`](crate::CallOptions::cancel_rest) apply as usual. The method
+/// must be declared idempotent in its proto file; see
+/// [`CallOptions::with_thrifty`](crate::CallOptions::with_thrifty).
 ///
-/// One value serves any number of calls, which share its budget and what it knows of latencies; clones share them, too.
+/// Reuse one `Thrifty` for many calls. All calls that use it or its clones share the hedging budget
+/// and the latency measurements.
 ///
 /// ```no_run
 /// # use gorums_runtime::errors::QuorumCallError;
@@ -57,30 +58,33 @@ struct Shared {
     system: Quorums<NodeId>,
     strategy: Strategy,
     delay: Option<Delay>,
-    /// The codes of errors after which a node is replaced. `None` stands for all.
+    /// The error codes that cause a node to be replaced, or `None` for all codes.
     codes: Option<Box<[Code]>>,
     budget: Budget,
 }
 
 impl Thrifty {
-    /// Picks the quorum of `system` whose nodes have the lowest [latency](crate::Node::latency). A node without a
-    /// measurement counts as fast, so that it gets one. One call in 64 picks any quorum, so that a node that was slow is
-    /// measured again.
+    /// Picks the quorum of `system` whose nodes have the lowest [latency](crate::Node::latency).
+    ///
+    /// An unmeasured node is treated as fast, so that it gets measured. One call in 64 picks a
+    /// random quorum, so that previously slow nodes are measured again.
     pub fn fastest(system: &Quorums<NodeId>) -> Self {
         Self::with(system, Strategy::Fastest)
     }
 
-    /// Picks any quorum of `system`, so that the load is spread.
+    /// Picks a random quorum of `system` to spread the load.
     pub fn uniform(system: &Quorums<NodeId>) -> Self {
         Self::with(system, Strategy::Uniform)
     }
 
-    /// Picks one of `quorums`, each as often as its share of all weights: the optimal strategy of an analysis, for
-    /// example.
+    /// Picks one of `quorums` with a probability proportional to its weight.
+    ///
+    /// Use this, for example, with an optimal strategy computed by `gorums-quorums`.
     ///
     /// # Errors
     ///
-    /// When there is no quorum, or one is no quorum of `system`, or a weight is negative or not finite, or all are 0.
+    /// Returns an error if `quorums` is empty, an entry is not a quorum of `system`, a weight is
+    /// negative or not finite, or all weights are 0.
     pub fn distribution(
         system: &Quorums<NodeId>,
         quorums: impl IntoIterator<Item = (Vec<NodeId>, f64)>,
@@ -95,55 +99,63 @@ impl Thrifty {
             strategy,
             delay: None,
             codes: None,
-            budget: Budget::new(Budget::SHARE, Budget::MOST),
+            budget: Budget::new(Budget::DEFAULT_TOKENS_PER_CALL, Budget::DEFAULT_MAX_TOKENS),
         }))
     }
 
-    /// Replaces a node that has not replied `delay` after it was contacted.
+    /// Contacts a replacement for any node that has not replied within `delay`.
     ///
-    /// It resets the budget, like the other setters: set a value up before its first call.
+    /// Like the other setters, this resets the budget, so configure the policy before its first
+    /// call.
     pub fn hedge_after(self, delay: Duration) -> Self {
         self.set(|shared| shared.delay = Some(Delay::fixed(delay)))
     }
 
-    /// Replaces a node that has not replied within the time in which this share of its replies came, of those of the last
-    /// ten to twenty seconds: 0.95, for example. Until there are 100, `unknown` is that time.
+    /// Contacts a replacement for any node that exceeds a percentile of its own recent latency.
     ///
-    /// Choose it well below the share of replies that come in time. If 1 % of them are late, 0.99 is the time of a late one. A node is
-    /// never replaced before a millisecond has passed, in which timers count.
+    /// `share` is the percentile as a fraction, such as 0.95. It is computed over the node's
+    /// replies in the last 10 to 20 seconds. Until there are 100 samples, the delay is `fallback`.
+    ///
+    /// Choose `share` well below the fraction of replies that are fast. If 1 % of replies are slow,
+    /// 0.99 yields the latency of a slow reply. The delay is never less than the timer resolution
+    /// of one millisecond.
     ///
     /// # Panics
     ///
-    /// When `share` is not above 0 and below 1.
-    pub fn hedge_at_percentile(self, share: f64, unknown: Duration) -> Self {
+    /// Panics unless `0 < share < 1`.
+    pub fn hedge_at_percentile(self, share: f64, fallback: Duration) -> Self {
         assert!(
             share > 0.0 && share < 1.0,
-            "a percentile is above 0 and below 1, and not {share}"
+            "the percentile must be greater than 0 and less than 1, got {share}"
         );
-        self.set(|shared| shared.delay = Some(Delay::percentile(share, unknown)))
+        self.set(|shared| shared.delay = Some(Delay::percentile(share, fallback)))
     }
 
-    /// Replaces a node only after errors with these codes. By default it is after all.
+    /// Replaces a failed node only if its error has one of these codes. By default, any error
+    /// causes a replacement.
     pub fn hedge_on(self, codes: impl IntoIterator<Item = Code>) -> Self {
         let codes = codes.into_iter().collect();
         self.set(|shared| shared.codes = Some(codes))
     }
 
-    /// Bounds the load that hedging adds: late nodes are replaced only as long as there are tokens, of which each
-    /// replacement takes one, and each call brings a `share`, up to `most` of them. By default these are 0.1 and 10.
+    /// Limits the extra load from hedging with a token bucket.
     ///
-    /// When all nodes are slow at once, hedging then adds at most one request to ten calls, and not one to each. It is the
-    /// idea of gRPC's retry throttling (proposal A6). Failed nodes are replaced without tokens.
+    /// Each call adds `share` tokens, up to `max_tokens`. Replacing a slow node takes one token,
+    /// and is skipped if there is none. The defaults are 0.1 and 10.
+    ///
+    /// With the defaults, hedging adds at most one request per ten calls when all nodes are slow at
+    /// once, instead of one per call. This follows gRPC's retry throttling (gRFC A6). Replacing a
+    /// failed node does not take a token.
     ///
     /// # Panics
     ///
-    /// When `share` is negative or not finite.
-    pub fn hedge_budget(self, share: f64, most: u32) -> Self {
+    /// Panics if `share` is negative or not finite.
+    pub fn hedge_budget(self, share: f64, max_tokens: u32) -> Self {
         assert!(
             share >= 0.0 && share.is_finite(),
-            "the share of a call in the budget is not negative, and not {share}"
+            "the tokens per call must be finite and not negative, got {share}"
         );
-        self.set(|shared| shared.budget = Budget::new(share, most))
+        self.set(|shared| shared.budget = Budget::new(share, max_tokens))
     }
 
     fn set(self, change: impl FnOnce(&mut Shared)) -> Self {
@@ -158,40 +170,40 @@ impl Thrifty {
         Self(Arc::new(shared))
     }
 
-    /// The system of which quorums are picked.
+    /// Returns the quorum system from which quorums are picked.
     pub fn system(&self) -> &Quorums<NodeId> {
         &self.0.system
     }
 
-    /// How the next call picks its quorum.
+    /// Refills the budget for a new call and returns how that call selects its quorum.
     pub(crate) fn pick(&self) -> Pick<'_> {
         self.0.budget.refill();
         self.0.strategy.pick()
     }
 
-    /// Whether late nodes are replaced.
+    /// Returns whether hedging is enabled.
     pub(crate) fn hedges(&self) -> bool {
         self.0.delay.is_some()
     }
 
-    /// When `node` is late. `None` if late nodes are not replaced.
+    /// Returns the hedging delay for `node`, or `None` if hedging is disabled.
     pub(crate) fn delay(&self, node: NodeId) -> Option<Duration> {
         Some(self.0.delay.as_ref()?.of(node))
     }
 
-    /// Notes that `node` replied after this time, or had not done so until then.
+    /// Records the latency of `node`, or a lower bound if the node has not replied yet.
     pub(crate) fn measure(&self, node: NodeId, latency: Duration) {
         if let Some(delay) = &self.0.delay {
             delay.measure(node, latency);
         }
     }
 
-    /// Takes tokens for as many requests as there are tokens for, of `requests`. Returns how many.
+    /// Takes up to `requests` tokens and returns the number taken.
     pub(crate) fn take_tokens(&self, requests: usize) -> usize {
         self.0.budget.take(requests)
     }
 
-    /// Whether a node that failed with this code is replaced.
+    /// Returns whether a node that failed with `code` should be replaced.
     pub(crate) fn replaces_after(&self, code: Code) -> bool {
         let codes = self.0.codes.as_deref();
         codes.is_none_or(|codes| codes.contains(&code))

@@ -1,4 +1,4 @@
-//! How a quorum is picked.
+//! Quorum selection strategies.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use gorums_quorum::Quorums;
 use crate::identity::NodeId;
 use crate::support::debug_is_text;
 
-/// How a quorum is picked.
+/// A policy for selecting quorums.
 #[derive(Clone, Debug)]
 pub(super) enum Strategy {
     Fastest,
@@ -17,12 +17,12 @@ pub(super) enum Strategy {
 
 #[derive(Debug)]
 pub(super) struct Distribution {
-    /// The quorums, each with the sum of its weight and of those before it.
+    /// The quorums with their cumulative weights.
     quorums: Vec<(Vec<NodeId>, f64)>,
     total: f64,
 }
 
-/// How one call picks its quorum.
+/// The quorum selection for one call.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Pick<'a> {
     Fastest,
@@ -30,12 +30,12 @@ pub(crate) enum Pick<'a> {
     These(&'a [NodeId]),
 }
 
-/// Why quorums and their weights are no strategy.
+/// An error returned by [`Thrifty::distribution`](crate::Thrifty::distribution).
 #[derive(Clone, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum StrategyError {
-    /// The nodes are no quorum of the system.
-    #[error("{{{}}} is no quorum of {system}", listed(nodes))]
+    /// The nodes are not a quorum of the system.
+    #[error("{{{}}} is not a quorum of {system}", listed(nodes))]
     NoQuorum {
         /// The nodes.
         nodes: Vec<NodeId>,
@@ -43,12 +43,12 @@ pub enum StrategyError {
         system: String,
     },
     /// A weight is negative or not finite.
-    #[error("the weight {weight} of a quorum: it has to be a number from 0 on")]
+    #[error("invalid quorum weight {weight}: it must be finite and not negative")]
     Weight {
         /// The weight.
         weight: f64,
     },
-    /// There is no quorum with a weight above 0.
+    /// No quorum has a positive weight.
     #[error("a strategy needs a quorum with a weight above 0")]
     Empty,
 }
@@ -100,9 +100,9 @@ impl Strategy {
 }
 
 impl Distribution {
-    /// The quorum at a place between 0 and the sum of all weights.
-    fn at(&self, place: f64) -> &[NodeId] {
-        let index = self.quorums.partition_point(|(_, sum)| *sum <= place);
+    /// Returns the quorum at `point`, which lies between 0 and the total weight.
+    fn at(&self, point: f64) -> &[NodeId] {
+        let index = self.quorums.partition_point(|(_, sum)| *sum <= point);
         let quorum = self.quorums.get(index).or(self.quorums.last());
         quorum.map_or(&[], |(nodes, _)| nodes)
     }
@@ -127,20 +127,20 @@ mod tests {
         let Strategy::Distribution(distribution) = Strategy::distribution(&system, quorums)? else {
             panic!("it is a distribution");
         };
-        let picked = [0.0, 0.99, 1.0, 2.5, 3.99, 4.0].map(|place| distribution.at(place));
+        let picked = [0.0, 0.99, 1.0, 2.5, 3.99, 4.0].map(|point| distribution.at(point));
         let (first, last) = (&ids(&[1, 2])[..], &ids(&[1, 3])[..]);
         assert_eq!(picked, [first, first, last, last, last, last]);
         Ok(())
     }
 
     #[test]
-    fn what_is_no_strategy_is_refused() {
+    fn invalid_distributions_are_rejected() {
         let system = Quorums::majority(ids(&[1, 2, 3]));
         let error = |quorums: &[(Vec<NodeId>, f64)]| {
             let strategy = Strategy::distribution(&system, quorums.to_vec());
             strategy.err().map(|error| error.to_string())
         };
-        let text = "{1, 9} is no quorum of choose(2, [1, 2, 3])";
+        let text = "{1, 9} is not a quorum of choose(2, [1, 2, 3])";
         assert_eq!(error(&[(ids(&[1, 9]), 1.0)]).as_deref(), Some(text));
         let quorum = ids(&[1, 2]);
         for weight in [-1.0, f64::NAN, f64::INFINITY] {

@@ -1,25 +1,25 @@
-//! The latencies of the last seconds.
+//! A sliding-window latency histogram.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// So long each of the two halves of a window lasts.
-const HALF: Duration = Duration::from_secs(10);
+/// The duration of each half of a window.
+const HALF_WINDOW: Duration = Duration::from_secs(10);
 
-/// So many latencies make a percentile.
-const ENOUGH: u32 = 100;
+/// The number of samples needed to compute a percentile.
+const MIN_SAMPLES: u32 = 100;
 
-/// Each power of two nanoseconds has so many buckets, so that a percentile is at most 1/8 too long.
-const PARTS: u32 = 8;
-const BUCKETS: usize = (u64::BITS * PARTS) as usize;
+/// Buckets per power of two, so that a percentile is overestimated by at most 1/8.
+const SUB_BUCKETS: u32 = 8;
+const BUCKETS: usize = (u64::BITS * SUB_BUCKETS) as usize;
 
 /// A histogram of the latencies of the last ten to twenty seconds.
 #[derive(Debug)]
 pub(super) struct Window {
-    began: Instant,
-    now: Half,
-    before: Half,
+    started_at: Instant,
+    current: Half,
+    previous: Half,
 }
 
 #[derive(Clone, Debug)]
@@ -31,46 +31,48 @@ struct Half {
 impl Window {
     pub(super) fn new() -> Self {
         Self {
-            began: Instant::now(),
-            now: Half::new(),
-            before: Half::new(),
+            started_at: Instant::now(),
+            current: Half::new(),
+            previous: Half::new(),
         }
     }
 
     pub(super) fn add(&mut self, latency: Duration) {
         self.slide();
-        self.now.counts[bucket(latency)] += 1;
-        self.now.total += 1;
+        self.current.counts[bucket(latency)] += 1;
+        self.current.total += 1;
     }
 
-    /// The time within which this share of the replies came. `None` if there were too few.
+    /// Returns the `share` quantile of the latencies, or `None` if there are too few samples.
     pub(super) fn percentile(&mut self, share: f64) -> Option<Duration> {
         self.slide();
-        let total = self.now.total + self.before.total;
-        if total < ENOUGH {
+        let total = self.current.total + self.previous.total;
+        if total < MIN_SAMPLES {
             return None;
         }
         let rank = (f64::from(total) * share).ceil() as u32;
         let mut below = 0;
-        let counts = self.now.counts.iter().zip(self.before.counts.iter());
-        let at = counts.map(|(now, before)| now + before).position(|count| {
-            below += count;
-            below >= rank
-        });
+        let counts = self.current.counts.iter().zip(self.previous.counts.iter());
+        let at = counts
+            .map(|(current, previous)| current + previous)
+            .position(|count| {
+                below += count;
+                below >= rank
+            });
         at.map(upper_bound)
     }
 
     fn slide(&mut self) {
-        let passed = self.began.elapsed();
-        if passed < HALF {
+        let elapsed = self.started_at.elapsed();
+        if elapsed < HALF_WINDOW {
             return;
         }
-        std::mem::swap(&mut self.now, &mut self.before);
-        self.now.clear();
-        if passed >= 2 * HALF {
-            self.before.clear();
+        std::mem::swap(&mut self.current, &mut self.previous);
+        self.current.clear();
+        if elapsed >= 2 * HALF_WINDOW {
+            self.previous.clear();
         }
-        self.began = Instant::now();
+        self.started_at = Instant::now();
     }
 }
 
@@ -91,19 +93,20 @@ impl Half {
 fn bucket(latency: Duration) -> usize {
     let nanoseconds = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX).max(1);
     let power = nanoseconds.ilog2();
-    // The bits below the highest one, as far as they tell the part.
-    let part = match power.checked_sub(PARTS.ilog2()) {
-        Some(shift) => (nanoseconds >> shift) % u64::from(PARTS),
+    // The bits after the leading one select the sub-bucket.
+    let sub_bucket = match power.checked_sub(SUB_BUCKETS.ilog2()) {
+        Some(shift) => (nanoseconds >> shift) % u64::from(SUB_BUCKETS),
         None => 0,
     };
-    (power * PARTS) as usize + part as usize
+    (power * SUB_BUCKETS) as usize + sub_bucket as usize
 }
 
-/// The longest latency of a bucket.
+/// Returns the highest latency that falls into `bucket`.
 fn upper_bound(bucket: usize) -> Duration {
-    let (power, part) = (bucket as u32 / PARTS, bucket as u32 % PARTS);
-    let parts = 2f64.powi(power as i32) * (1.0 + f64::from(part + 1) / f64::from(PARTS));
-    Duration::from_nanos(parts as u64)
+    let (power, sub_bucket) = (bucket as u32 / SUB_BUCKETS, bucket as u32 % SUB_BUCKETS);
+    let nanos =
+        2f64.powi(power as i32) * (1.0 + f64::from(sub_bucket + 1) / f64::from(SUB_BUCKETS));
+    Duration::from_nanos(nanos as u64)
 }
 
 #[cfg(test)]
@@ -111,7 +114,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn percentiles_are_at_most_an_eighth_too_long() {
+    async fn percentile_error_is_at_most_one_eighth() {
         let mut window = Window::new();
         for micros in 1..=1000 {
             window.add(Duration::from_micros(micros));
@@ -138,16 +141,16 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_too_old_or_too_little_does_not_count() {
+    async fn percentile_needs_enough_recent_samples() {
         let mut window = Window::new();
         for _ in 0..99 {
             window.add(Duration::from_millis(1));
         }
         assert_eq!(window.percentile(0.5), None);
-        tokio::time::advance(HALF).await;
+        tokio::time::advance(HALF_WINDOW).await;
         window.add(Duration::from_millis(1));
         assert!(window.percentile(0.5).is_some());
-        tokio::time::advance(HALF).await;
+        tokio::time::advance(HALF_WINDOW).await;
         assert_eq!(window.percentile(0.5), None);
     }
 }

@@ -81,7 +81,7 @@ async fn a_client_is_no_member_and_told_so() {
     assert_eq!(error.code(), Code::PermissionDenied);
     let text = error.status().message();
     assert!(
-        text.contains("a client that is no member may not call"),
+        text.contains("a non-member client may not call"),
         "{text}"
     );
 }
