@@ -1,11 +1,13 @@
-//! What a quorum has acknowledged.
+//! The commit index of a replicated log.
 
 use crate::{NodeSet, QuorumSystem};
 
-/// The greatest index that a quorum has acknowledged: what the leader of a replicated log commits by.
+/// A tracker for the commit index of a replicated log: the highest index that a quorum has
+/// acknowledged.
 ///
-/// Each node acknowledges all indices up to one. For a majority, the committed index is the median of these, rounded down
-/// (Ongaro 2014, section 3.5); the same rule holds for all systems, joint and weighted ones included.
+/// Each node acknowledges a prefix of the log. With majorities, the commit index is the lower
+/// median of the acknowledged indices (Ongaro 2014, section 3.5). This type generalizes that rule
+/// to any quorum system, including joint and weighted ones.
 ///
 /// ```
 /// use gorums_quorum::{Acknowledged, Quorums};
@@ -18,17 +20,17 @@ use crate::{NodeSet, QuorumSystem};
 #[derive(Clone, Debug)]
 pub struct Acknowledged<S> {
     system: S,
-    /// The index that each node has acknowledged, by its position.
+    /// The highest acknowledged index of each node, by position.
     indices: Box<[u64]>,
     committed: u64,
-    /// The nodes that have acknowledged more than what is committed.
+    /// The nodes that have acknowledged an index above `committed`.
     ahead: NodeSet,
-    /// The nodes that are ahead, from the greatest index on. Kept for its memory.
+    /// Scratch buffer for sorting `ahead` by descending index.
     order: Vec<usize>,
 }
 
 impl<S: QuorumSystem> Acknowledged<S> {
-    /// Nothing is acknowledged yet: all indices are 0.
+    /// Creates a tracker with all indices at 0.
     pub fn new(system: S) -> Self {
         let nodes = system.universe().len();
         Self {
@@ -40,10 +42,12 @@ impl<S: QuorumSystem> Acknowledged<S> {
         }
     }
 
-    /// Notes that `node` has acknowledged all indices up to `index`. Returns the greatest index that a quorum has
-    /// acknowledged. A smaller index than before changes nothing, and neither does a node that is not in the universe.
+    /// Records that `node` has acknowledged all indices up to `index`, and returns the commit
+    /// index.
     ///
-    /// It looks at a quorum only when the node was not ahead of it before.
+    /// Stale acknowledgements and nodes outside the universe are ignored.
+    ///
+    /// The quorum system is only evaluated if `index` is above the commit index.
     pub fn acknowledge(&mut self, node: &S::Node, index: u64) -> u64 {
         if let Some(position) = self.system.universe().position(node)
             && index > self.indices[position]
@@ -59,18 +63,21 @@ impl<S: QuorumSystem> Acknowledged<S> {
         self.committed
     }
 
-    /// The greatest index that a quorum has acknowledged.
+    /// Returns the highest index that a quorum has acknowledged.
     pub fn committed(&self) -> u64 {
         self.committed
     }
 
-    /// What `node` has acknowledged. `None` if it is not in the universe.
+    /// Returns the highest index that `node` has acknowledged, or `None` if it is not in the
+    /// universe.
     pub fn of(&self, node: &S::Node) -> Option<u64> {
         let position = self.system.universe().position(node)?;
         self.indices.get(position).copied()
     }
 
-    /// Replaces the system, when the members change. What its nodes have acknowledged stays, and so does what is committed.
+    /// Replaces the quorum system after a membership change.
+    ///
+    /// The remaining nodes keep their acknowledgements, and the commit index never decreases.
     pub fn with_system<T: QuorumSystem<Node = S::Node>>(self, system: T) -> Acknowledged<T> {
         let mut next = Acknowledged::new(system);
         next.committed = self.committed;
@@ -85,7 +92,7 @@ impl<S: QuorumSystem> Acknowledged<S> {
         next
     }
 
-    /// Commits what the nodes that are ahead, which are a quorum, have acknowledged.
+    /// Advances the commit index. `ahead` must be a quorum.
     fn commit(&mut self) {
         self.order.clear();
         self.order.extend(self.ahead.iter());
@@ -132,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_joint_systems_index_is_the_least_of_both() {
+    fn joint_commit_index_is_the_minimum_of_both_systems() {
         let (old, new) = (Quorums::majority(1..=3), Quorums::majority(4..=6));
         let mut log = Acknowledged::new(old & new);
         for (node, index) in [(1, 10), (2, 8), (4, 7), (5, 3)] {
@@ -143,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_weighted_systems_index_counts_weight() -> Result<(), QuorumError> {
+    fn weighted_commit_index_counts_weights() -> Result<(), QuorumError> {
         let system = Quorums::weights([(1, 3), (2, 1), (3, 1)], Share::more_than(1, 2))?;
         let mut log = Acknowledged::new(system);
         assert_eq!(log.acknowledge(&2, 9), 0);
@@ -153,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_committed_stays_when_the_members_change() {
+    fn commit_index_survives_a_membership_change() {
         let mut log = Acknowledged::new(Quorums::majority(1..=3));
         log.acknowledge(&1, 5);
         log.acknowledge(&2, 4);

@@ -1,16 +1,17 @@
-//! Quorum systems as text.
+//! Formatting of quorum expressions.
 
 use std::fmt;
 
 use crate::Quorums;
 use crate::rule::Rule;
 
-/// The system as [`FromStr`](std::str::FromStr) reads it: `a & b | choose(2, [c, d, e])`.
+/// Formats the system as an expression that [`FromStr`](std::str::FromStr) can parse, such as
+/// `a & b | choose(2, [c, d, e])`.
 impl<N: fmt::Display> fmt::Display for Quorums<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (nodes, rule) = (self.nodes(), self.rule());
         let parentheses = false;
-        Printed {
+        DisplayRule {
             nodes,
             rule,
             parentheses,
@@ -19,24 +20,24 @@ impl<N: fmt::Display> fmt::Display for Quorums<N> {
     }
 }
 
-struct Printed<'a, N> {
+struct DisplayRule<'a, N> {
     nodes: &'a [N],
     rule: &'a Rule,
-    /// Whether it is an operand of `&`, which binds more than `|`.
+    /// Whether this is an operand of `&`, which binds more tightly than `|`.
     parentheses: bool,
 }
 
-impl<N: fmt::Display> fmt::Display for Printed<'_, N> {
+impl<N: fmt::Display> fmt::Display for DisplayRule<'_, N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.rule {
-            Rule::Nodes { least, of } => {
+            Rule::Nodes { min, of } => {
                 let nodes = of.iter().map(|position| &self.nodes[position]);
-                self.threshold(f, *least, nodes.collect(), |f, node, _| node.fmt(f))
+                self.threshold(f, *min, nodes.collect(), |f, node, _| node.fmt(f))
             }
-            Rule::Rules { least, of } => {
-                self.threshold(f, *least, of.iter().collect(), |f, rule, parentheses| {
+            Rule::Rules { min, of } => {
+                self.threshold(f, *min, of.iter().collect(), |f, rule, parentheses| {
                     let nodes = self.nodes;
-                    Printed {
+                    DisplayRule {
                         nodes,
                         rule,
                         parentheses,
@@ -44,8 +45,8 @@ impl<N: fmt::Display> fmt::Display for Printed<'_, N> {
                     .fmt(f)
                 })
             }
-            Rule::Weights { least, of } => {
-                write!(f, "weights({least}, [")?;
+            Rule::Weights { min, of } => {
+                write!(f, "weights({min}, [")?;
                 for (at, node) in of.iter().enumerate() {
                     let comma = if at == 0 { "" } else { ", " };
                     write!(f, "{comma}{}: {}", self.nodes[node.position], node.weight)?;
@@ -56,26 +57,26 @@ impl<N: fmt::Display> fmt::Display for Printed<'_, N> {
     }
 }
 
-impl<N> Printed<'_, N> {
-    /// Prints that at least `least` of the operands are needed. `print` learns whether an operand of `|` needs
-    /// parentheses.
+impl<N> DisplayRule<'_, N> {
+    /// Formats a threshold of `min` operands. The last argument of `print` says whether an `|`
+    /// expression needs parentheses.
     fn threshold<T>(
         &self,
         f: &mut fmt::Formatter<'_>,
-        least: usize,
+        min: usize,
         operands: Vec<T>,
         print: impl Fn(&mut fmt::Formatter<'_>, T, bool) -> fmt::Result,
     ) -> fmt::Result {
         let count = operands.len();
-        let (before, between, after) = match least {
+        let (before, between, after) = match min {
             _ if count == 1 => ("", "", ""),
-            _ if least == count => ("", " & ", ""),
+            _ if min == count => ("", " & ", ""),
             1 if count > 1 && self.parentheses => ("(", " | ", ")"),
             1 if count > 1 => ("", " | ", ""),
             _ => ("", ", ", "])"),
         };
         match between {
-            ", " => write!(f, "choose({least}, [")?,
+            ", " => write!(f, "choose({min}, [")?,
             _ => f.write_str(before)?,
         }
         for (at, operand) in operands.into_iter().enumerate() {

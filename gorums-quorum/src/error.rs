@@ -1,79 +1,81 @@
-//! Why there is no such quorum system.
+//! Errors from building and checking quorum systems.
 
 use std::fmt;
 
-/// Why there is no such quorum system.
+/// An error from building or checking a quorum system.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum QuorumError {
-    /// A quorum would have no member, so that calls would be decided before anybody answers.
-    #[error("a quorum of 0 {of}: the threshold has to be at least 1")]
+    /// The threshold is 0, so a call would be decided before any node replies.
+    #[error("a quorum of 0 {of} is not allowed: the threshold must be at least 1")]
     Zero {
-        /// What is counted: nodes, systems, domains or weight.
+        /// The unit of the threshold: nodes, systems, domains or weight.
         of: &'static str,
     },
-    /// There would be no quorum.
-    #[error("a quorum of {least} {of}, of which there are {there}: no quorum can form")]
+    /// The threshold exceeds the total, so no quorum can form.
+    #[error("no quorum can form: the threshold is {least} {of}, but the total is {there}")]
     TooMany {
-        /// How many are asked for.
+        /// The threshold.
         least: u128,
-        /// What is counted: nodes, systems, domains or weight.
+        /// The unit of the threshold: nodes, systems, domains or weight.
         of: &'static str,
-        /// How many there are.
+        /// The available total.
         there: u128,
     },
-    /// A node would count twice.
-    #[error("node {node} is named twice, and would count twice")]
+    /// A node is listed more than once.
+    #[error("duplicate node {node}: it would be counted twice")]
     Twice {
-        /// The node.
+        /// The duplicate node.
         node: String,
     },
-    /// Too few nodes for so many that are Byzantine.
+    /// There are too few nodes to tolerate the given number of Byzantine faults.
     #[error("{nodes} nodes, of which {byzantine} may be Byzantine: {needed} are needed")]
     TooFew {
-        /// How many nodes there are.
+        /// The number of nodes.
         nodes: usize,
-        /// How many of them may be Byzantine.
+        /// The number of nodes that may be Byzantine.
         byzantine: usize,
-        /// How many nodes are needed for that.
+        /// The minimum number of nodes required.
         needed: usize,
     },
-    /// The number of nodes is not odd.
-    #[error("{nodes} nodes: these quorums need 2f + 1, an odd number")]
+    /// The system requires an odd number of nodes.
+    #[error("expected an odd number of nodes (2f + 1), got {nodes}")]
     Even {
-        /// How many nodes there are.
+        /// The number of nodes.
         nodes: usize,
     },
-    /// A share that is no part of a whole.
-    #[error("a share of {numerator}/{denominator}: it has to be less than 1")]
+    /// A share of the total weight is not less than 1.
+    #[error("invalid share {numerator}/{denominator}: it must be less than 1")]
     NoShare {
         /// The share's numerator.
         numerator: u64,
         /// The share's denominator.
         denominator: u64,
     },
-    /// Quorums that have to meet do not.
+    /// Some quorums do not intersect in enough nodes.
     #[error("{0}")]
     Disjoint(Disjoint),
-    /// It took too long to find out whether the quorums meet.
+    /// The intersection check reached its step limit.
     #[error(
-        "whether all quorums meet was not found out within {steps} steps; derive one system from the other (ReadWrite::of_reads, ReadWrite::of_writes)"
+        "could not determine within {steps} steps whether all quorums intersect; derive one \
+         system from the other with ReadWrite::of_reads or ReadWrite::of_writes"
     )]
     Undecided {
-        /// How many sets were looked at.
+        /// The number of sets examined.
         steps: usize,
     },
 }
 
-/// Quorums, one of each system, that have too few nodes in common.
+/// A counterexample to an intersection check: one quorum from each system, with too few nodes in
+/// common.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Disjoint {
-    /// The quorums' nodes, as text, in the order of their systems.
+    /// The node names of each quorum, in the order of the systems.
     pub quorums: Vec<Vec<String>>,
-    /// How many nodes they have in common.
+    /// The size of their intersection.
     pub common: usize,
-    /// How many they have to have in common.
+    /// The required size of the intersection.
     pub required: usize,
 }
 
@@ -96,7 +98,7 @@ impl std::fmt::Display for Disjoint {
     }
 }
 
-/// The text, which a `main` that returns the error prints.
+/// Same as `Display`, so that returning the error from `main` prints a readable message.
 impl fmt::Debug for QuorumError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)

@@ -1,17 +1,18 @@
-//! Whether quorums meet.
+//! The quorum intersection check.
 
 use std::fmt;
 
 use crate::rule::{Rule, Selection};
 use crate::{Disjoint, NodeSet, QuorumError, Quorums, Universe};
 
-/// So many assignments of nodes are looked at.
-const STEPS: usize = 2_000_000;
+/// The maximum number of node assignments that the search examines.
+const MAX_STEPS: usize = 2_000_000;
 
-/// Checks that quorums have at least `common` nodes in common, whichever is taken of each of `systems`.
+/// Checks that any choice of one quorum from each of `systems` has at least `common` nodes in
+/// common.
 ///
-/// Of reads and writes it is 1; of Byzantine systems `f + 1` or `2f + 1`; and of Fast Paxos, where two fast quorums have to
-/// meet in each classic one:
+/// Use 1 for read and write quorums, and `f + 1` or `2f + 1` for Byzantine systems. Fast Paxos
+/// requires any two fast quorums and any classic quorum to share a node:
 ///
 /// ```
 /// use gorums_quorum::{Quorums, check_common};
@@ -25,25 +26,25 @@ const STEPS: usize = 2_000_000;
 /// # Ok::<(), gorums_quorum::QuorumError>(())
 /// ```
 ///
-/// Nodes that play the same part are looked at together, so that systems of a thousand nodes are checked if they have few
-/// different parts.
+/// The search groups interchangeable nodes, so it can check systems with a thousand nodes if there
+/// are few distinct roles.
 ///
 /// # Errors
 ///
-/// [`QuorumError::Disjoint`] names quorums with fewer nodes in common. [`QuorumError::Undecided`] when there are too many
-/// sets to look at.
+/// Returns [`QuorumError::Disjoint`] with a counterexample if the check fails, or
+/// [`QuorumError::Undecided`] if there are too many sets to examine.
 pub fn check_common<N: Ord + Clone + fmt::Display>(
     systems: &[&Quorums<N>],
     common: usize,
 ) -> Result<(), QuorumError> {
     let nodes = systems.iter().flat_map(|system| system.nodes());
     let universe: Universe<N> = nodes.cloned().collect();
-    let moved = |system: &&Quorums<N>| {
+    let remapped = |system: &&Quorums<N>| {
         let to = system.nodes().iter();
         let to: Vec<usize> = to.filter_map(|node| universe.position(node)).collect();
-        system.rule().moved(&to)
+        system.rule().remapped(&to)
     };
-    let rules: Vec<Rule> = systems.iter().map(moved).collect();
+    let rules: Vec<Rule> = systems.iter().map(remapped).collect();
     let Some(budget) = common.checked_sub(1) else {
         return Ok(());
     };
@@ -53,39 +54,41 @@ pub fn check_common<N: Ord + Clone + fmt::Display>(
         return Ok(());
     }
     let mut search = Search {
-        out: vec![NodeSet::new(); rules.len()],
+        excluded: vec![NodeSet::new(); rules.len()],
         classes: classes(&rules, universe.len()),
         rules,
-        steps: STEPS,
+        steps: MAX_STEPS,
     };
     match search.exclude(0, budget) {
-        Err(TooManySteps) => Err(QuorumError::Undecided { steps: STEPS }),
+        Err(TooManySteps) => Err(QuorumError::Undecided { steps: MAX_STEPS }),
         Ok(false) => Ok(()),
-        Ok(true) => Err(QuorumError::Disjoint(search.found(&universe, common))),
+        Ok(true) => Err(QuorumError::Disjoint(
+            search.counterexample(&universe, common),
+        )),
     }
 }
 
-/// The nodes that play the same part in all rules, so that swapping two of them changes nothing.
+/// Partitions the nodes into classes that are interchangeable in all rules.
 fn classes(rules: &[Rule], nodes: usize) -> Vec<Vec<usize>> {
-    let mut parts: Vec<(Vec<(usize, u64)>, usize)> =
+    let mut roles: Vec<(Vec<(usize, u64)>, usize)> =
         (0..nodes).map(|node| (vec![], node)).collect();
     let mut leaves = 0;
     for rule in rules {
-        rule.each_leaf(&mut |leaf| {
+        rule.for_each_leaf(&mut |leaf| {
             match leaf {
-                Rule::Nodes { of, .. } => of.iter().for_each(|at| parts[at].0.push((leaves, 0))),
+                Rule::Nodes { of, .. } => of.iter().for_each(|at| roles[at].0.push((leaves, 0))),
                 Rule::Weights { of, .. } => {
                     of.iter()
-                        .for_each(|node| parts[node.position].0.push((leaves, node.weight)));
+                        .for_each(|node| roles[node.position].0.push((leaves, node.weight)));
                 }
                 Rule::Rules { .. } => {}
             }
             leaves += 1;
         });
     }
-    parts.sort();
+    roles.sort();
     let same = |a: &(Vec<_>, usize), b: &(Vec<_>, usize)| a.0 == b.0;
-    let classes = parts.chunk_by(same);
+    let classes = roles.chunk_by(same);
     classes
         .map(|class| class.iter().map(|(_, node)| *node).collect())
         .collect()
@@ -93,24 +96,25 @@ fn classes(rules: &[Rule], nodes: usize) -> Vec<Vec<usize>> {
 
 struct TooManySteps;
 
-/// A search for quorums with few nodes in common: each other node is left out of one of them.
+/// A backtracking search for quorums with a small intersection. Every node outside the intersection
+/// is excluded from one of the quorums.
 struct Search {
     rules: Vec<Rule>,
     classes: Vec<Vec<usize>>,
-    /// The nodes that are left out of the quorum of each rule.
-    out: Vec<NodeSet>,
+    /// The nodes excluded from each rule's quorum.
+    excluded: Vec<NodeSet>,
     steps: usize,
 }
 
 impl Search {
-    /// Whether there are quorums in which at most `budget` nodes of the classes from `class` on are common. They are then
-    /// what is not in `out`.
+    /// Searches for quorums that share at most `budget` nodes from `classes[class..]`. On success,
+    /// the quorums are the complements of `excluded`.
     fn exclude(&mut self, class: usize, budget: usize) -> Result<bool, TooManySteps> {
         let Some(nodes) = self.classes.get(class) else {
             return Ok(true);
         };
         let nodes = nodes.clone();
-        // A node that is common is of use to all quorums.
+        // Try large intersections first: a shared node helps every quorum.
         for common in (0..=budget.min(nodes.len())).rev() {
             if self.split(class, 0, &nodes[common..], budget - common)? {
                 return Ok(true);
@@ -119,7 +123,8 @@ impl Search {
         Ok(false)
     }
 
-    /// Leaves each of `nodes`, which are of `class`, out of one of the quorums from `rule` on.
+    /// Excludes each of `nodes`, which belong to `class`, from the quorum of one of
+    /// `rules[rule..]`.
     fn split(
         &mut self,
         class: usize,
@@ -128,37 +133,42 @@ impl Search {
         budget: usize,
     ) -> Result<bool, TooManySteps> {
         let is_last = rule + 1 == self.rules.len();
-        let fewest = if is_last { nodes.len() } else { 0 };
-        for count in fewest..=nodes.len() {
+        let min_count = if is_last { nodes.len() } else { 0 };
+        for count in min_count..=nodes.len() {
             self.steps = self.steps.checked_sub(1).ok_or(TooManySteps)?;
-            let before = self.out[rule].clone();
-            self.out[rule].extend(nodes[..count].iter().copied());
-            if !self.rules[rule].holds(Selection::NotIn(&self.out[rule])) {
-                // Neither does it with more nodes left out.
-                self.out[rule] = before;
+            let before = self.excluded[rule].clone();
+            self.excluded[rule].extend(nodes[..count].iter().copied());
+            if !self.rules[rule].is_satisfied_by(Selection::NotIn(&self.excluded[rule])) {
+                // Rules are monotone, so excluding more nodes cannot help.
+                self.excluded[rule] = before;
                 return Ok(false);
             }
-            let found = match is_last {
-                true => self.exclude(class + 1, budget)?,
-                false => self.split(class, rule + 1, &nodes[count..], budget)?,
+            let found = if is_last {
+                self.exclude(class + 1, budget)?
+            } else {
+                self.split(class, rule + 1, &nodes[count..], budget)?
             };
             if found {
                 return Ok(true);
             }
-            self.out[rule] = before;
+            self.excluded[rule] = before;
         }
         Ok(false)
     }
 
-    /// The quorums that were found, without nodes that they do not need.
-    fn found<N: Ord + fmt::Display>(&self, universe: &Universe<N>, required: usize) -> Disjoint {
+    /// Reduces the quorums that the search found to minimal ones.
+    fn counterexample<N: Ord + fmt::Display>(
+        &self,
+        universe: &Universe<N>,
+        required: usize,
+    ) -> Disjoint {
         let mut common = universe.all();
         let mut quorums = Vec::new();
-        for (rule, out) in self.rules.iter().zip(&self.out) {
+        for (rule, excluded) in self.rules.iter().zip(&self.excluded) {
             let mut quorum = universe.all();
-            quorum.subtract(out);
+            quorum.subtract(excluded);
             for node in (0..universe.len()).rev() {
-                if quorum.remove(node) && !rule.holds(Selection::In(&quorum)) {
+                if quorum.remove(node) && !rule.is_satisfied_by(Selection::In(&quorum)) {
                     quorum.insert(node);
                 }
             }

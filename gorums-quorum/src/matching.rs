@@ -1,11 +1,13 @@
-//! Counting equal replies.
+//! Counting of matching replies.
 
 use crate::{NodeSet, QuorumSystem, Verdict};
 
-/// The nodes that have sent equal replies: replies with an equal key, which is a digest, or a value and its ballot.
+/// A tally that groups nodes by the key of their reply, such as a digest or a value with its
+/// ballot.
 ///
-/// `f + 1` equal replies have one from a correct node, `2f + 1` most; PBFT, HotStuff and Basil are built of such
-/// certificates. A node counts once, whatever it sends: with its latest reply.
+/// With `f` Byzantine nodes, `f + 1` matching replies include one from a correct node, and `2f + 1`
+/// include a majority from correct nodes. PBFT, HotStuff and Basil are built on such certificates.
+/// Only the latest reply of each node counts.
 ///
 /// ```
 /// use gorums_quorum::{Matching, Quorums};
@@ -30,7 +32,7 @@ struct Group<K> {
 }
 
 impl<S: QuorumSystem, K: Eq> Matching<S, K> {
-    /// No replies yet.
+    /// Creates an empty tally.
     pub fn new(system: S) -> Self {
         Self {
             system,
@@ -38,8 +40,10 @@ impl<S: QuorumSystem, K: Eq> Matching<S, K> {
         }
     }
 
-    /// Counts the reply of a node. Returns the key if the nodes whose latest reply has it are a quorum now. A node that is
-    /// not in the system's universe does not count.
+    /// Records a reply from `node`, replacing its previous one.
+    ///
+    /// Returns the key if the nodes that sent it now form a quorum. Nodes outside the system's
+    /// universe are ignored.
     pub fn add(&mut self, node: &S::Node, key: K) -> Option<&K> {
         let position = self.system.universe().position(node)?;
         self.groups.retain_mut(|group| {
@@ -58,8 +62,10 @@ impl<S: QuorumSystem, K: Eq> Matching<S, K> {
             .then_some(&self.groups[at].key)
     }
 
-    /// What is known about a quorum of equal replies, if the nodes in `no` send nothing any more, and the others nothing
-    /// else than they have sent.
+    /// Returns whether a quorum of matching replies has formed or can still form.
+    ///
+    /// This assumes that the nodes in `no` send no more replies, and that no node changes its
+    /// reply.
     pub fn verdict(&self, no: &NodeSet) -> Verdict {
         if self
             .groups
@@ -73,18 +79,19 @@ impl<S: QuorumSystem, K: Eq> Matching<S, K> {
         for group in &self.groups {
             silent.subtract(&group.nodes);
         }
-        let could = |group: &Group<K>| {
+        let can_form = |group: &Group<K>| {
             let mut nodes = group.nodes.clone();
             nodes.extend_from(&silent);
             self.system.is_quorum(&nodes)
         };
-        match self.system.is_quorum(&silent) || self.groups.iter().any(could) {
-            true => Verdict::Possible,
-            false => Verdict::Impossible,
+        if self.system.is_quorum(&silent) || self.groups.iter().any(can_form) {
+            Verdict::Possible
+        } else {
+            Verdict::Impossible
         }
     }
 
-    /// The keys, each with the nodes whose latest reply has it.
+    /// Iterates over the keys, each with the nodes whose latest reply has that key.
     pub fn groups(&self) -> impl Iterator<Item = (&K, &NodeSet)> {
         self.groups.iter().map(|group| (&group.key, &group.nodes))
     }
@@ -96,7 +103,7 @@ mod tests {
     use crate::Quorums;
 
     #[test]
-    fn a_node_counts_once_whatever_it_sends() {
+    fn only_the_latest_reply_of_a_node_counts() {
         let mut replies = Matching::new(Quorums::majority(1..=3));
         for key in ["a", "b", "a", "b"] {
             assert_eq!(replies.add(&1, key), None);
@@ -107,21 +114,21 @@ mod tests {
     }
 
     #[test]
-    fn nodes_that_disagree_or_fail_can_make_equality_impossible() {
+    fn disagreement_and_failures_can_rule_out_a_matching_quorum() {
         let mut replies = Matching::new(Quorums::majority(1..=5));
-        let nobody = NodeSet::new();
+        let no_failures = NodeSet::new();
         for (node, key) in [(1, "a"), (2, "b"), (3, "c")] {
-            assert_eq!(replies.verdict(&nobody), Verdict::Possible);
+            assert_eq!(replies.verdict(&no_failures), Verdict::Possible);
             replies.add(&node, key);
         }
-        assert_eq!(replies.verdict(&nobody), Verdict::Possible);
+        assert_eq!(replies.verdict(&no_failures), Verdict::Possible);
         assert_eq!(
             replies.verdict(&NodeSet::from_iter([4])),
             Verdict::Impossible
         );
         replies.add(&4, "a");
-        assert_eq!(replies.verdict(&nobody), Verdict::Possible);
+        assert_eq!(replies.verdict(&no_failures), Verdict::Possible);
         replies.add(&5, "a");
-        assert_eq!(replies.verdict(&nobody), Verdict::Formed);
+        assert_eq!(replies.verdict(&no_failures), Verdict::Formed);
     }
 }

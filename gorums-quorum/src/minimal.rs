@@ -1,23 +1,25 @@
-//! Enumerating quorums.
+//! Enumeration of minimal quorums.
 
 use std::collections::HashSet;
 
 use crate::rule::{Rule, Weight};
 use crate::{NodeSet, QuorumSystem, Quorums};
 
-/// The quorums of a system that include no smaller one.
+/// The minimal quorums of a system, as returned by [`Quorums::minimal`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Minimal {
-    /// The quorums, those with the first nodes first.
+    /// The quorums, starting with those that contain the first nodes.
     pub quorums: Vec<NodeSet>,
-    /// Whether these are all.
+    /// Whether the enumeration finished within the limit.
     pub is_complete: bool,
 }
 
 impl<N: Ord> Quorums<N> {
-    /// Enumerates the quorums that include no smaller one. It ends after `limit` sets, which may be fewer quorums if a
-    /// node is needed in several places of the system.
+    /// Enumerates the minimal quorums: those that contain no smaller quorum.
+    ///
+    /// The enumeration stops after `limit` candidate sets. If a node appears more than once in the
+    /// expression, this may yield fewer than `limit` quorums.
     ///
     /// ```
     /// use gorums_quorum::{QuorumSystem, Quorums};
@@ -30,13 +32,13 @@ impl<N: Ord> Quorums<N> {
     /// ```
     pub fn minimal(&self, limit: usize) -> Minimal {
         let (mut seen, mut quorums) = (HashSet::new(), Vec::new());
-        let mut left = limit;
+        let mut remaining = limit;
         let goals = Goals {
             goal: Goal::of(self.rule()),
             rest: None,
         };
-        let end = goals.reach(&NodeSet::new(), &mut |set| {
-            left = left.checked_sub(1)?;
+        let end = goals.satisfy(&NodeSet::new(), &mut |set| {
+            remaining = remaining.checked_sub(1)?;
             if self.is_minimal(set) && seen.insert(set.clone()) {
                 quorums.push(set.clone());
             }
@@ -48,7 +50,7 @@ impl<N: Ord> Quorums<N> {
         }
     }
 
-    /// Whether the quorum `set` includes no smaller one.
+    /// Returns whether the quorum `set` contains no smaller quorum.
     fn is_minimal(&self, set: &NodeSet) -> bool {
         let mut smaller = set.clone();
         set.iter().all(|node| {
@@ -60,88 +62,88 @@ impl<N: Ord> Quorums<N> {
     }
 }
 
-/// What has to be added to a set to make it a quorum.
+/// A requirement that a partial quorum must still satisfy.
 #[derive(Clone)]
 enum Goal<'a> {
-    /// So many of these nodes.
+    /// A number of nodes to choose from a list.
     Nodes(usize, Vec<usize>),
-    /// So much of the weight of these nodes.
+    /// A weight to collect from a list of nodes.
     Weights(u128, &'a [Weight]),
-    /// So many of these rules.
+    /// A number of rules to satisfy from a list.
     Rules(usize, &'a [Rule]),
 }
 
 impl<'a> Goal<'a> {
     fn of(rule: &'a Rule) -> Self {
         match rule {
-            Rule::Nodes { least, of } => {
+            Rule::Nodes { min, of } => {
                 let mut nodes: Vec<usize> = of.iter().collect();
-                // They are taken from the end.
+                // Reversed because `satisfy` pops from the end.
                 nodes.reverse();
-                Self::Nodes(*least, nodes)
+                Self::Nodes(*min, nodes)
             }
-            Rule::Weights { least, of } => Self::Weights(*least, of),
-            Rule::Rules { least, of } => Self::Rules(*least, of),
+            Rule::Weights { min, of } => Self::Weights(*min, of),
+            Rule::Rules { min, of } => Self::Rules(*min, of),
         }
     }
 }
 
-/// Goals that are all to be reached.
+/// A linked list of goals that must all be satisfied.
 struct Goals<'a> {
     goal: Goal<'a>,
     rest: Option<&'a Goals<'a>>,
 }
 
 impl Goals<'_> {
-    /// Extends `set` in all ways that reach the goals, until `found` returns `None`.
-    fn reach(&self, set: &NodeSet, found: &mut impl FnMut(&NodeSet) -> Option<()>) -> Option<()> {
+    /// Calls `found` for each extension of `set` that satisfies the goals, until it returns `None`.
+    fn satisfy(&self, set: &NodeSet, found: &mut impl FnMut(&NodeSet) -> Option<()>) -> Option<()> {
         let rest = self.rest;
         match &self.goal {
             Goal::Nodes(0, _) | Goal::Weights(0, _) | Goal::Rules(0, _) => match rest {
-                Some(rest) => rest.reach(set, found),
+                Some(rest) => rest.satisfy(set, found),
                 None => found(set),
             },
-            Goal::Nodes(least, nodes) => {
-                if nodes.len() < *least {
+            Goal::Nodes(min, nodes) => {
+                if nodes.len() < *min {
                     return Some(());
                 }
                 let mut others = nodes.clone();
                 while let Some(node) = others.pop() {
-                    if others.len() + 1 < *least {
+                    if others.len() + 1 < *min {
                         break;
                     }
-                    let goal = Goal::Nodes(least - 1, others.clone());
-                    Goals { goal, rest }.reach(&with(set, node), found)?;
+                    let goal = Goal::Nodes(min - 1, others.clone());
+                    Goals { goal, rest }.satisfy(&with(set, node), found)?;
                 }
                 Some(())
             }
-            Goal::Weights(least, nodes) => {
+            Goal::Weights(min, nodes) => {
                 let mut others = *nodes;
                 while let [node, next @ ..] = others {
-                    let left: u128 = others.iter().map(|node| u128::from(node.weight)).sum();
-                    if left < *least {
+                    let remaining: u128 = others.iter().map(|node| u128::from(node.weight)).sum();
+                    if remaining < *min {
                         break;
                     }
-                    let goal = Goal::Weights(least.saturating_sub(node.weight.into()), next);
-                    Goals { goal, rest }.reach(&with(set, node.position), found)?;
+                    let goal = Goal::Weights(min.saturating_sub(node.weight.into()), next);
+                    Goals { goal, rest }.satisfy(&with(set, node.position), found)?;
                     others = next;
                 }
                 Some(())
             }
-            Goal::Rules(least, rules) => {
+            Goal::Rules(min, rules) => {
                 let mut others = *rules;
                 while let [rule, next @ ..] = others
-                    && others.len() >= *least
+                    && others.len() >= *min
                 {
                     let later = Goals {
-                        goal: Goal::Rules(least - 1, next),
+                        goal: Goal::Rules(min - 1, next),
                         rest,
                     };
                     let now = Goals {
                         goal: Goal::of(rule),
                         rest: Some(&later),
                     };
-                    now.reach(set, found)?;
+                    now.satisfy(set, found)?;
                     others = next;
                 }
                 Some(())
@@ -162,7 +164,7 @@ mod tests {
     use crate::QuorumError;
 
     #[test]
-    fn what_is_cut_says_so() {
+    fn truncated_enumeration_is_marked_incomplete() {
         let system = Quorums::majority(0..40);
         let minimal = system.minimal(50);
         assert_eq!((minimal.quorums.len(), minimal.is_complete), (50, false));

@@ -4,9 +4,9 @@ use std::fmt;
 
 use smallvec::SmallVec;
 
-/// A set of nodes, by their positions in a [`Universe`](crate::Universe).
+/// A bit set of nodes, identified by their positions in a [`Universe`](crate::Universe).
 ///
-/// A set of positions below 256 needs no allocation.
+/// The set does not allocate as long as all positions are below 256.
 #[derive(Clone, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct NodeSet {
     /// One bit for each position. The last word is not 0, so that equal sets have equal words.
@@ -16,24 +16,24 @@ pub struct NodeSet {
 const BITS: usize = u64::BITS as usize;
 
 impl NodeSet {
-    /// The empty set.
+    /// Creates an empty set.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The empty set, with room for positions below `nodes`.
+    /// Creates an empty set with capacity for the positions `0..nodes`.
     pub fn with_room_for(nodes: usize) -> Self {
         Self {
             words: SmallVec::with_capacity(nodes.div_ceil(BITS)),
         }
     }
 
-    /// The positions below `nodes`.
+    /// Creates the set of the positions `0..nodes`.
     pub fn first(nodes: usize) -> Self {
         (0..nodes).collect()
     }
 
-    /// Adds a position. Returns whether it was not in the set.
+    /// Adds a position and returns whether it was newly inserted.
     pub fn insert(&mut self, position: usize) -> bool {
         let (word, bit) = (position / BITS, 1 << (position % BITS));
         if word >= self.words.len() {
@@ -44,7 +44,7 @@ impl NodeSet {
         before & bit == 0
     }
 
-    /// Removes a position. Returns whether it was in the set.
+    /// Removes a position and returns whether it was present.
     pub fn remove(&mut self, position: usize) -> bool {
         let (word, bit) = (position / BITS, 1 << (position % BITS));
         let Some(bits) = self.words.get_mut(word) else {
@@ -56,30 +56,30 @@ impl NodeSet {
         was_in
     }
 
-    /// Whether the position is in the set.
+    /// Returns whether the set contains `position`.
     pub fn contains(&self, position: usize) -> bool {
         let word = self.words.get(position / BITS);
         word.is_some_and(|word| word >> (position % BITS) & 1 == 1)
     }
 
-    /// How many nodes there are.
+    /// Returns the number of nodes in the set.
     pub fn len(&self) -> usize {
         let counts = self.words.iter().map(|word| word.count_ones());
         counts.sum::<u32>() as usize
     }
 
-    /// Whether there is no node.
+    /// Returns whether the set is empty.
     pub fn is_empty(&self) -> bool {
         self.words.is_empty()
     }
 
-    /// How many nodes are also in `other`.
+    /// Returns the size of the intersection with `other`.
     pub fn common(&self, other: &Self) -> usize {
         let pairs = self.words.iter().zip(&other.words);
         pairs.map(|(a, b)| (a & b).count_ones()).sum::<u32>() as usize
     }
 
-    /// Whether all nodes are in `other`.
+    /// Returns whether every node of this set is in `other`.
     pub fn is_subset(&self, other: &Self) -> bool {
         let in_other = |(at, word): (usize, &u64)| word & !other.words.get(at).unwrap_or(&0) == 0;
         self.words.iter().enumerate().all(in_other)
@@ -103,12 +103,12 @@ impl NodeSet {
         self.trim();
     }
 
-    /// Removes all nodes. The room for them stays.
+    /// Removes all nodes, keeping the allocated capacity.
     pub fn clear(&mut self) {
         self.words.clear();
     }
 
-    /// The positions, in ascending order.
+    /// Iterates over the positions in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = usize> + '_ {
         self.words.iter().enumerate().flat_map(|(at, &word)| {
             let rest = std::iter::successors(Some(word), |rest| Some(rest & rest.wrapping_sub(1)));
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_set_has_what_was_inserted_and_not_removed() {
+    fn insert_and_remove_update_the_set() {
         let mut set = NodeSet::from_iter([3, 64, 1023]);
         assert!(!set.insert(64) && set.insert(5));
         assert!(set.remove(3) && !set.remove(3) && !set.remove(5000));
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn sets_are_equal_whatever_was_in_them_before() {
+    fn equality_ignores_removed_nodes() {
         let mut set = NodeSet::from_iter([1, 900]);
         set.remove(900);
         assert_eq!(set, NodeSet::from_iter([1]));

@@ -1,11 +1,11 @@
-//! Quorum systems from text.
+//! The parser for quorum expressions.
 
 use std::fmt;
 use std::str::FromStr;
 
 use crate::{QuorumError, Quorums, Share};
 
-/// Why a text is no quorum system, and where.
+/// An error from parsing a quorum expression.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ParseError {
     column: usize,
@@ -13,12 +13,12 @@ pub struct ParseError {
 }
 
 impl ParseError {
-    /// The column in which the error is, in characters. The first one is 1.
+    /// Returns the column of the error, counted in characters from 1.
     pub fn column(&self) -> usize {
         self.column
     }
 
-    /// What is wrong there.
+    /// Returns the error message without the column.
     pub fn message(&self) -> &str {
         &self.message
     }
@@ -30,7 +30,7 @@ impl fmt::Display for ParseError {
     }
 }
 
-/// The text, which a `main` that returns the error prints.
+/// Same as `Display`, so that returning the error from `main` prints a readable message.
 impl fmt::Debug for ParseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -39,19 +39,19 @@ impl fmt::Debug for ParseError {
 
 impl std::error::Error for ParseError {}
 
-/// Reads an expression over nodes.
+/// Parses a quorum expression.
 ///
 /// | expression | quorums |
 /// |---|---|
 /// | `a` | the node |
-/// | `a & b`, `a * b` | a quorum of each; binds more than `\|` |
-/// | `a \| b`, `a + b` | a quorum of one of them |
-/// | `choose(2, [a, b & c, d])` | quorums of at least 2 of the list |
-/// | `majority([a, b, c])`, `all([a, b])`, `any([a, b])` | the same with the usual numbers |
-/// | `weights(4, [a: 3, b: 2, c: 1])` | nodes that weigh at least 4 together |
-/// | `weights(2/3, [a: 3, b: 2, c: 1])` | nodes that weigh more than 2/3 of all |
+/// | `a & b`, `a * b` | a quorum of both; binds more tightly than `\|` |
+/// | `a \| b`, `a + b` | a quorum of either |
+/// | `choose(2, [a, b & c, d])` | quorums of at least 2 list items |
+/// | `majority([a, b, c])`, `all([a, b])`, `any([a, b])` | quorums of more than half, all, or one of the list items |
+/// | `weights(4, [a: 3, b: 2, c: 1])` | nodes with a combined weight of at least 4 |
+/// | `weights(2/3, [a: 3, b: 2, c: 1])` | nodes with more than 2/3 of the total weight |
 ///
-/// A node's name is any text without blanks and without the characters of expressions.
+/// A node name is any text without whitespace or the characters `()[],:&|*+/`.
 ///
 /// ```
 /// use gorums_quorum::Quorums;
@@ -60,7 +60,7 @@ impl std::error::Error for ParseError {}
 /// assert_eq!(grid.dual().to_string(), "(a | b | c) & (d | e | f)");
 ///
 /// let error = "a & (b | )".parse::<Quorums<String>>().unwrap_err();
-/// assert_eq!(error.to_string(), "column 10: expected a node, a function or `(`, and found `)`");
+/// assert_eq!(error.to_string(), "column 10: expected a node, a function or `(`, found `)`");
 /// # Ok::<(), gorums_quorum::ParseError>(())
 /// ```
 impl<N> FromStr for Quorums<N>
@@ -71,21 +71,21 @@ where
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
         let mut parser = Parser::new(text);
-        let quorums = parser.either(0)?;
+        let quorums = parser.disjunction(0)?;
         match parser.next() {
             Token { text: "", .. } => Ok(quorums),
-            token => Err(token.unexpected("`&`, `|` or the end")),
+            token => Err(token.unexpected("`&`, `|` or end of input")),
         }
     }
 }
 
-/// So deep may parentheses and functions be nested.
-const DEEPEST: usize = 64;
+/// The maximum nesting depth of parentheses and functions.
+const MAX_DEPTH: usize = 64;
 
-/// What separates names.
-const SPECIAL: &str = "()[],:&|*+/";
+/// The characters other than whitespace that end a name.
+const DELIMITERS: &str = "()[],:&|*+/";
 
-/// A piece of the text. Its end is an empty one.
+/// A token. The empty token marks the end of the input.
 #[derive(Clone, Copy)]
 struct Token<'a> {
     text: &'a str,
@@ -102,13 +102,13 @@ impl Token<'_> {
 
     fn unexpected(self, expected: &str) -> ParseError {
         self.error(match self.text {
-            "" => format!("expected {expected}, and the text ends"),
-            text => format!("expected {expected}, and found `{text}`"),
+            "" => format!("expected {expected}, found end of input"),
+            text => format!("expected {expected}, found `{text}`"),
         })
     }
 
     fn is_name(self) -> bool {
-        !self.text.is_empty() && !self.text.starts_with(|first| SPECIAL.contains(first))
+        !self.text.is_empty() && !self.text.starts_with(|first| DELIMITERS.contains(first))
     }
 }
 
@@ -128,7 +128,7 @@ impl<'a> Parser<'a> {
     fn peek(&mut self) -> Token<'a> {
         let blank = self.rest.len() - self.rest.trim_start().len();
         self.skip(blank);
-        let ends = |char: char| char.is_whitespace() || SPECIAL.contains(char);
+        let ends = |char: char| char.is_whitespace() || DELIMITERS.contains(char);
         let length = match self.rest.find(ends) {
             Some(0) => self.rest.chars().next().map_or(0, char::len_utf8),
             Some(end) => end,
@@ -154,9 +154,10 @@ impl<'a> Parser<'a> {
 
     fn expect(&mut self, text: &str) -> Result<(), ParseError> {
         let token = self.next();
-        match token.text == text {
-            true => Ok(()),
-            false => Err(token.unexpected(&format!("`{text}`"))),
+        if token.text == text {
+            Ok(())
+        } else {
+            Err(token.unexpected(&format!("`{text}`")))
         }
     }
 
@@ -169,18 +170,18 @@ impl<'a> Parser<'a> {
         is_one
     }
 
-    fn either<N>(&mut self, depth: usize) -> Result<Quorums<N>, ParseError>
+    fn disjunction<N>(&mut self, depth: usize) -> Result<Quorums<N>, ParseError>
     where
         N: FromStr<Err: fmt::Display> + Ord + Clone + fmt::Display,
     {
-        let mut operands = vec![self.both(depth)?];
+        let mut operands = vec![self.conjunction(depth)?];
         while self.skip_any(["|", "+"]) {
-            operands.push(self.both(depth)?);
+            operands.push(self.conjunction(depth)?);
         }
         Ok(Quorums::combined(1, operands))
     }
 
-    fn both<N>(&mut self, depth: usize) -> Result<Quorums<N>, ParseError>
+    fn conjunction<N>(&mut self, depth: usize) -> Result<Quorums<N>, ParseError>
     where
         N: FromStr<Err: fmt::Display> + Ord + Clone + fmt::Display,
     {
@@ -196,11 +197,11 @@ impl<'a> Parser<'a> {
         N: FromStr<Err: fmt::Display> + Ord + Clone + fmt::Display,
     {
         let token = self.next();
-        if depth == DEEPEST {
-            return Err(token.error(format!("nested more than {DEEPEST} times")));
+        if depth == MAX_DEPTH {
+            return Err(token.error(format!("nested more than {MAX_DEPTH} times")));
         }
         if token.text == "(" {
-            let quorums = self.either(depth + 1)?;
+            let quorums = self.disjunction(depth + 1)?;
             self.expect(")")?;
             return Ok(quorums);
         }
@@ -223,30 +224,29 @@ impl<'a> Parser<'a> {
         let invalid = |error: QuorumError| name.error(error);
         match name.text {
             "choose" => {
-                let least = self.number("how many of the list")?;
+                let min = self.number("a threshold")?;
                 self.expect(",")?;
-                let list = self.list(|parser| parser.either(depth))?;
-                Quorums::choose(least, list).map_err(invalid)
+                let list = self.list(|parser| parser.disjunction(depth))?;
+                Quorums::choose(min, list).map_err(invalid)
             }
             "majority" | "all" | "any" => {
-                let list = self.list(|parser| parser.either(depth))?;
-                let least = match name.text {
+                let list = self.list(|parser| parser.disjunction(depth))?;
+                let min = match name.text {
                     "majority" => list.len() / 2 + 1,
                     "all" => list.len(),
                     _ => 1,
                 };
-                Quorums::choose(least, list).map_err(invalid)
+                Quorums::choose(min, list).map_err(invalid)
             }
             "weights" => {
                 let token = self.peek();
-                let least = self.number::<u128>("a weight or a share")?;
-                let least = match self.skip_any(["/"; 2]) {
-                    true => {
-                        let numerator = least.try_into();
-                        let numerator = numerator.map_err(|error| token.error(error))?;
-                        Share::more_than(numerator, self.number("the share's denominator")?)
-                    }
-                    false => Share::at_least(least),
+                let min = self.number::<u128>("a weight or a share")?;
+                let min = if self.skip_any(["/"; 2]) {
+                    let numerator = min.try_into();
+                    let numerator = numerator.map_err(|error| token.error(error))?;
+                    Share::more_than(numerator, self.number("the share's denominator")?)
+                } else {
+                    Share::at_least(min)
                 };
                 self.expect(",")?;
                 let weights = self.list(|parser| {
@@ -258,10 +258,10 @@ impl<'a> Parser<'a> {
                     parser.expect(":")?;
                     Ok((node, parser.number("a weight")?))
                 })?;
-                Quorums::weights(weights, least).map_err(invalid)
+                Quorums::weights(weights, min).map_err(invalid)
             }
             unknown => Err(name.error(format!(
-                "no function `{unknown}`; there are choose, majority, all, any and weights"
+                "unknown function `{unknown}`; expected choose, majority, all, any or weights"
             ))),
         }
     }
@@ -282,19 +282,21 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn number<T: FromStr<Err: fmt::Display>>(&mut self, what: &str) -> Result<T, ParseError> {
+    fn number<T: FromStr<Err: fmt::Display>>(&mut self, expected: &str) -> Result<T, ParseError> {
         let token = self.next();
         if !token.text.starts_with(|first: char| first.is_ascii_digit()) {
-            return Err(token.unexpected(&format!("{what}, a number")));
+            return Err(token.unexpected(&format!("{expected} (a number)")));
         }
         let number = token.text.parse();
-        number.map_err(|error| token.error(format!("`{}` is no number: {error}", token.text)))
+        number.map_err(|error| {
+            token.error(format!("`{}` is not a valid number: {error}", token.text))
+        })
     }
 }
 
 fn node<N: FromStr<Err: fmt::Display>>(token: Token<'_>) -> Result<N, ParseError> {
     let node = token.text.parse();
-    node.map_err(|error| token.error(format!("`{}` is no node: {error}", token.text)))
+    node.map_err(|error| token.error(format!("`{}` is not a valid node: {error}", token.text)))
 }
 
 #[cfg(test)]
@@ -312,35 +314,35 @@ mod tests {
     fn errors_point_at_the_column() {
         let nodes = "a node, a function or `(`";
         for (text, expected) in [
-            ("", format!("column 1: expected {nodes}, and the text ends")),
-            ("a &", format!("column 4: expected {nodes}, and the text ends")),
-            ("ä & & b", format!("column 5: expected {nodes}, and found `&`")),
-            ("a b", "column 3: expected `&`, `|` or the end, and found `b`".into()),
-            ("(a | b", "column 7: expected `)`, and the text ends".into()),
-            ("choose(a, [b])", "column 8: expected how many of the list, a number, and found `a`".into()),
-            ("a | choose(3, [b, c])", "column 5: a quorum of 3 systems, of which there are 2: no quorum can form".into()),
-            ("choose(0, [b, c])", "column 1: a quorum of 0 systems: the threshold has to be at least 1".into()),
-            ("choose(2, [b, c, b])", "column 1: node b is named twice, and would count twice".into()),
-            ("some(2, [a])", "column 1: no function `some`; there are choose, majority, all, any and weights".into()),
-            ("weights(2, [a: x])", "column 16: expected a weight, a number, and found `x`".into()),
-            ("weights(2, [a])", "column 14: expected `:`, and found `]`".into()),
-            ("weights(2, [a: 99999999999999999999])", "column 16: `99999999999999999999` is no number: number too large to fit in target type".into()),
+            ("", format!("column 1: expected {nodes}, found end of input")),
+            ("a &", format!("column 4: expected {nodes}, found end of input")),
+            ("ä & & b", format!("column 5: expected {nodes}, found `&`")),
+            ("a b", "column 3: expected `&`, `|` or end of input, found `b`".into()),
+            ("(a | b", "column 7: expected `)`, found end of input".into()),
+            ("choose(a, [b])", "column 8: expected a threshold (a number), found `a`".into()),
+            ("a | choose(3, [b, c])", "column 5: no quorum can form: the threshold is 3 systems, but the total is 2".into()),
+            ("choose(0, [b, c])", "column 1: a quorum of 0 systems is not allowed: the threshold must be at least 1".into()),
+            ("choose(2, [b, c, b])", "column 1: duplicate node b: it would be counted twice".into()),
+            ("some(2, [a])", "column 1: unknown function `some`; expected choose, majority, all, any or weights".into()),
+            ("weights(2, [a: x])", "column 16: expected a weight (a number), found `x`".into()),
+            ("weights(2, [a])", "column 14: expected `:`, found `]`".into()),
+            ("weights(2, [a: 99999999999999999999])", "column 16: `99999999999999999999` is not a valid number: number too large to fit in target type".into()),
         ] {
             assert_eq!(error(text), expected, "{text}");
         }
     }
 
     #[test]
-    fn a_nodes_own_error_is_told() {
+    fn node_parse_errors_are_reported() {
         let error = "1 & x".parse::<Quorums<u32>>().unwrap_err();
         assert_eq!(
             (error.column(), error.message()),
-            (5, "`x` is no node: invalid digit found in string")
+            (5, "`x` is not a valid node: invalid digit found in string")
         );
     }
 
     #[test]
-    fn deep_nesting_is_refused() {
+    fn deep_nesting_is_rejected() {
         let deep = |depth| format!("{}a{}", "(".repeat(depth), ")".repeat(depth));
         assert_eq!(error(&deep(63)), "is a");
         assert_eq!(error(&deep(64)), "column 65: nested more than 64 times");
@@ -351,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn both_ways_to_write_an_operator_are_read() {
+    fn equivalent_notations_parse_to_equal_systems() {
         let parsed = |text: &str| text.parse::<Quorums<String>>();
         assert_eq!(parsed("a*b + c*d"), parsed("a & b | c & d"));
         assert_eq!(parsed("(a & (b & c))"), parsed("a&b&c"));

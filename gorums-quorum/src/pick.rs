@@ -1,17 +1,20 @@
-//! Picking a quorum.
+//! Selection of a low-cost quorum.
 
 use crate::rule::Rule;
 use crate::{NodeSet, QuorumSystem, Quorums};
 
-/// What a set of nodes costs: first its most expensive node, then how many there are.
+/// The cost of a set of nodes: its highest node cost, with ties broken by its size.
 type Cost = (u64, usize);
 
 impl<N: Ord> Quorums<N> {
-    /// Picks a quorum whose most expensive node is cheap, of nodes for which `cost` gives a cost. `None` if they include no
-    /// quorum.
+    /// Picks a quorum, trying to minimize the cost of its most expensive node.
     ///
-    /// With latencies as costs, it is the quorum that answers first; with random numbers, any quorum. The choice is the
-    /// best if no node is needed in two places of the system, as in `a & b | a & c`, and good otherwise.
+    /// `cost` returns `None` for a node that is unavailable. If the available nodes contain no
+    /// quorum, this returns `None`.
+    ///
+    /// Use latencies as costs to get the fastest quorum, or random numbers to get a random one. The
+    /// result is optimal if every node appears only once in the expression. Otherwise, as in
+    /// `a & b | a & c`, it is a heuristic.
     ///
     /// ```
     /// use gorums_quorum::{QuorumSystem, Quorums};
@@ -25,7 +28,7 @@ impl<N: Ord> Quorums<N> {
     pub fn pick(&self, mut cost: impl FnMut(&N) -> Option<u64>) -> Option<NodeSet> {
         let costs: Vec<Option<u64>> = self.universe().iter().map(&mut cost).collect();
         let (_, mut picked) = cheapest(self.rule(), &costs)?;
-        // What was picked for one part may do for another.
+        // Drop redundant nodes: a node picked for one subrule may also satisfy another.
         let mut order: Vec<usize> = picked.iter().collect();
         order.sort_by_key(|&position| std::cmp::Reverse(costs[position]));
         for position in order {
@@ -40,44 +43,44 @@ impl<N: Ord> Quorums<N> {
 
 fn cheapest(rule: &Rule, costs: &[Option<u64>]) -> Option<(Cost, NodeSet)> {
     match rule {
-        Rule::Nodes { least, of } => {
+        Rule::Nodes { min, of } => {
             let mut nodes: Vec<(u64, usize)> = of
                 .iter()
                 .filter_map(|position| Some((costs[position]?, position)))
                 .collect();
             nodes.sort_unstable();
-            let picked = nodes.get(..*least)?;
+            let picked = nodes.get(..*min)?;
             let cost = picked.last().map_or(0, |(cost, _)| *cost);
             let set = picked.iter().map(|(_, position)| *position).collect();
-            Some(((cost, *least), set))
+            Some(((cost, *min), set))
         }
-        Rule::Weights { least, of } => {
+        Rule::Weights { min, of } => {
             let mut nodes: Vec<_> = of
                 .iter()
                 .filter_map(|node| Some((costs[node.position]?, node)))
                 .collect();
             nodes.sort_unstable_by_key(|(cost, node)| (*cost, std::cmp::Reverse(node.weight)));
-            let (mut weight, mut most, mut set) = (0, 0, NodeSet::new());
+            let (mut weight, mut max_cost, mut set) = (0, 0, NodeSet::new());
             for (cost, node) in nodes {
-                if weight >= *least {
+                if weight >= *min {
                     break;
                 }
                 weight += u128::from(node.weight);
-                most = cost;
+                max_cost = cost;
                 set.insert(node.position);
             }
-            (weight >= *least).then(|| ((most, set.len()), set))
+            (weight >= *min).then(|| ((max_cost, set.len()), set))
         }
-        Rule::Rules { least, of } => {
+        Rule::Rules { min, of } => {
             let mut sets: Vec<(Cost, NodeSet)> =
                 of.iter().filter_map(|rule| cheapest(rule, costs)).collect();
             sets.sort_by_key(|(cost, _)| *cost);
-            let (mut most, mut all) = (0, NodeSet::new());
-            for ((cost, _), set) in sets.get(..*least)? {
-                most = most.max(*cost);
+            let (mut max_cost, mut all) = (0, NodeSet::new());
+            for ((cost, _), set) in sets.get(..*min)? {
+                max_cost = max_cost.max(*cost);
                 all.extend_from(set);
             }
-            Some(((most, all.len()), all))
+            Some(((max_cost, all.len()), all))
         }
     }
 }

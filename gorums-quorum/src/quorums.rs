@@ -1,4 +1,4 @@
-//! Quorum systems that are built from thresholds.
+//! Quorum systems built from thresholds.
 
 use std::fmt;
 use std::ops::{BitAnd, BitOr};
@@ -7,9 +7,10 @@ use std::sync::Arc;
 use crate::rule::{Rule, Selection};
 use crate::{NodeSet, QuorumError, QuorumSystem, Universe};
 
-/// A quorum system that is built from thresholds: of nodes, of their weights, and of other systems.
+/// A quorum system built from thresholds over nodes, weights and other systems.
 ///
-/// A cheap immutable value. It can be printed and parsed again, and knows its [dual](Self::dual).
+/// `Quorums` is immutable and cheap to clone. You can print it, parse it back, and compute its
+/// [dual](Self::dual).
 ///
 /// ```
 /// use gorums_quorum::Quorums;
@@ -17,7 +18,7 @@ use crate::{NodeSet, QuorumError, QuorumSystem, Universe};
 /// let majority = Quorums::majority([1, 2, 3]);
 /// assert_eq!(majority.to_string(), "choose(2, [1, 2, 3])");
 ///
-/// // Two of three racks, and of each of them all nodes.
+/// // All nodes in any two of three racks.
 /// let racks = Quorums::choose(2, [
 ///     Quorums::all(["a", "b"]),
 ///     Quorums::all(["c", "d"]),
@@ -45,92 +46,97 @@ impl<N: Ord + Clone> Quorums<N> {
         }
     }
 
-    /// One node.
+    /// Creates a system that requires a single node.
     pub fn node(node: N) -> Self {
         Self::new(Universe::from_iter([node]), Rule::node(0))
     }
 
-    /// All of `nodes`. A node that is given twice is one node; without nodes, no quorum can form.
+    /// Creates a system that requires all of `nodes`.
+    ///
+    /// Duplicates are ignored. If `nodes` is empty, no quorum can form.
     pub fn all(nodes: impl IntoIterator<Item = N>) -> Self {
-        Self::counted(nodes, |nodes| nodes)
+        Self::with_threshold(nodes, |nodes| nodes)
     }
 
-    /// Any one of `nodes`. Without nodes, no quorum can form.
+    /// Creates a system that requires any one of `nodes`.
+    ///
+    /// If `nodes` is empty, no quorum can form.
     pub fn any(nodes: impl IntoIterator<Item = N>) -> Self {
-        Self::counted(nodes, |_| 1)
+        Self::with_threshold(nodes, |_| 1)
     }
 
-    /// More than half of `nodes`, so that any two quorums have a node in common. A node that is given twice is one node;
-    /// without nodes, no quorum can form.
+    /// Creates a system that requires more than half of `nodes`, so that any two quorums intersect.
+    ///
+    /// Duplicates are ignored. If `nodes` is empty, no quorum can form.
     pub fn majority(nodes: impl IntoIterator<Item = N>) -> Self {
-        Self::counted(nodes, |nodes| nodes / 2 + 1)
+        Self::with_threshold(nodes, |nodes| nodes / 2 + 1)
     }
 
-    /// At least `least` of `nodes`.
+    /// Creates a system that requires at least `min` of `nodes`. Duplicates are ignored.
     ///
     /// # Errors
     ///
-    /// When `least` is 0 or more than there are nodes. A node that is given twice is one node.
-    pub fn at_least(least: usize, nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError> {
+    /// Returns an error if `min` is 0 or exceeds the number of nodes.
+    pub fn at_least(min: usize, nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError> {
         let universe: Universe<N> = nodes.into_iter().collect();
-        check(least, "nodes", universe.len())?;
+        check_threshold(min, "nodes", universe.len())?;
         let of = universe.all();
-        Ok(Self::new(universe, Rule::Nodes { least, of }))
+        Ok(Self::new(universe, Rule::Nodes { min, of }))
     }
 
-    /// As many of `nodes` as `least` says, given their number.
-    pub(crate) fn counted(
+    /// Creates a system whose threshold is computed from the number of distinct nodes.
+    pub(crate) fn with_threshold(
         nodes: impl IntoIterator<Item = N>,
-        least: impl FnOnce(usize) -> usize,
+        min: impl FnOnce(usize) -> usize,
     ) -> Self {
         let universe: Universe<N> = nodes.into_iter().collect();
         let of = universe.all();
-        let least = least(of.len()).max(1);
-        Self::new(universe, Rule::Nodes { least, of })
+        let min = min(of.len()).max(1);
+        Self::new(universe, Rule::Nodes { min, of })
     }
 
-    /// A quorum in each of at least `least` of `systems`.
+    /// Creates a system that requires a quorum in at least `min` of `systems`.
     ///
     /// # Errors
     ///
-    /// When `least` is 0 or more than there are systems, or the same node is given twice as a system of its own.
-    pub fn choose(
-        least: usize,
-        systems: impl IntoIterator<Item = Self>,
-    ) -> Result<Self, QuorumError>
+    /// Returns an error if `min` is 0 or exceeds the number of systems, or if a node would count
+    /// twice because it is listed twice as a single-node system.
+    pub fn choose(min: usize, systems: impl IntoIterator<Item = Self>) -> Result<Self, QuorumError>
     where
         N: fmt::Display,
     {
         let systems: Vec<Self> = systems.into_iter().collect();
-        check(least, "systems", systems.len())?;
-        if least > 1 && least < systems.len() {
+        check_threshold(min, "systems", systems.len())?;
+        if min > 1 && min < systems.len() {
             let mut single: Vec<&N> = systems.iter().filter_map(Self::as_node).collect();
             single.sort_unstable();
-            if let Some(twice) = single.windows(2).find(|pair| pair[0] == pair[1]) {
+            if let Some(duplicate) = single.windows(2).find(|pair| pair[0] == pair[1]) {
                 return Err(QuorumError::Twice {
-                    node: twice[0].to_string(),
+                    node: duplicate[0].to_string(),
                 });
             }
         }
-        Ok(Self::combined(least, systems))
+        Ok(Self::combined(min, systems))
     }
 
-    /// A quorum in each of at least `least` of `systems`, of which there are as many.
-    pub(crate) fn combined(least: usize, systems: Vec<Self>) -> Self {
+    /// Like [`Self::choose`], without validation. `min` must not exceed `systems.len()`.
+    pub(crate) fn combined(min: usize, systems: Vec<Self>) -> Self {
         let nodes = systems.iter().flat_map(|system| system.universe.iter());
         let universe: Universe<N> = nodes.cloned().collect();
-        let moved = |system: Self| {
+        let remapped = |system: Self| {
             let to = system.universe.iter();
             let to: Vec<usize> = to.filter_map(|node| universe.position(node)).collect();
-            system.rule.moved(&to)
+            system.rule.remapped(&to)
         };
-        let rules = systems.into_iter().map(moved).collect();
-        let rule = Rule::choose(least, rules);
+        let rules = systems.into_iter().map(remapped).collect();
+        let rule = Rule::choose(min, rules);
         Self::new(universe, rule)
     }
 
-    /// A quorum in each of the systems. The majorities of an old and a new set of members, for example, while the one
-    /// replaces the other (joint consensus; Ongaro 2014, section 4.3).
+    /// Creates a system that requires a quorum in both systems.
+    ///
+    /// For example, joint consensus requires majorities of both the old and the new members during
+    /// a membership change (Ongaro 2014, section 4.3).
     ///
     /// ```
     /// use gorums_quorum::Quorums;
@@ -142,18 +148,21 @@ impl<N: Ord + Clone> Quorums<N> {
         Self::combined(2, vec![self, other])
     }
 
-    /// A quorum in one of the systems.
+    /// Creates a system that requires a quorum in either system.
     pub fn or(self, other: Self) -> Self {
         Self::combined(1, vec![self, other])
     }
 
-    /// The system whose quorums are the sets of nodes that meet each quorum of this one: the largest choice of write
-    /// quorums for these read quorums. The dual of the dual is the system itself.
+    /// Returns the dual system, whose quorums are the sets that intersect every quorum of this one.
+    ///
+    /// If this system defines the read quorums, its dual contains every safe write quorum. The dual
+    /// of the dual is the original system.
     pub fn dual(&self) -> Self {
         Self::new(self.universe.clone(), self.rule.dual())
     }
 
-    /// Whether `nodes` include a quorum. Nodes that are not in the universe do not count, and each counts once.
+    /// Returns whether `nodes` contain a quorum. Duplicates and nodes outside the universe are
+    /// ignored.
     ///
     /// ```
     /// use gorums_quorum::Quorums;
@@ -169,11 +178,11 @@ impl<N: Ord + Clone> Quorums<N> {
         self.is_quorum(&self.universe.set(nodes))
     }
 
-    /// The same system of nodes with other names.
+    /// Returns a copy of the system with each node mapped through `name`.
     ///
     /// # Errors
     ///
-    /// When two nodes get the same name.
+    /// Returns an error if two nodes map to the same name.
     pub fn renamed<M: Ord + Clone + fmt::Display>(
         &self,
         name: impl FnMut(&N) -> M,
@@ -183,13 +192,15 @@ impl<N: Ord + Clone> Quorums<N> {
         if universe.len() < names.len() {
             let mut names = names;
             names.sort_unstable();
-            let twice = names.windows(2).find(|pair| pair[0] == pair[1]);
-            let node = twice.map(|pair| pair[0].to_string()).unwrap_or_default();
+            let duplicate = names.windows(2).find(|pair| pair[0] == pair[1]);
+            let node = duplicate
+                .map(|pair| pair[0].to_string())
+                .unwrap_or_default();
             return Err(QuorumError::Twice { node });
         }
         let to = names.iter();
         let to: Vec<usize> = to.filter_map(|name| universe.position(name)).collect();
-        Ok(Quorums::new(universe, self.rule.moved(&to)))
+        Ok(Quorums::new(universe, self.rule.remapped(&to)))
     }
 
     fn as_node(&self) -> Option<&N> {
@@ -199,7 +210,7 @@ impl<N: Ord + Clone> Quorums<N> {
 }
 
 impl<N> Quorums<N> {
-    /// The nodes, in ascending order.
+    /// Returns the nodes in ascending order.
     pub fn nodes(&self) -> &[N] {
         &self.universe
     }
@@ -209,14 +220,18 @@ impl<N> Quorums<N> {
     }
 }
 
-/// Checks that at least `least` of `there` can be there.
-pub(crate) fn check(least: usize, of: &'static str, there: usize) -> Result<(), QuorumError> {
-    match least {
+/// Checks that `min` is in `1..=total`.
+pub(crate) fn check_threshold(
+    min: usize,
+    of: &'static str,
+    total: usize,
+) -> Result<(), QuorumError> {
+    match min {
         0 => Err(QuorumError::Zero { of }),
-        least if least > there => Err(QuorumError::TooMany {
-            least: least as u128,
+        min if min > total => Err(QuorumError::TooMany {
+            least: min as u128,
             of,
-            there: there as u128,
+            there: total as u128,
         }),
         _ => Ok(()),
     }
@@ -230,15 +245,15 @@ impl<N: Ord> QuorumSystem for Quorums<N> {
     }
 
     fn is_quorum(&self, nodes: &NodeSet) -> bool {
-        self.rule.holds(Selection::In(nodes))
+        self.rule.is_satisfied_by(Selection::In(nodes))
     }
 
     fn is_quorum_without(&self, no: &NodeSet) -> bool {
-        self.rule.holds(Selection::NotIn(no))
+        self.rule.is_satisfied_by(Selection::NotIn(no))
     }
 }
 
-/// A quorum in each of the systems; see [`Quorums::and`].
+/// Requires a quorum in both systems; see [`Quorums::and`].
 impl<N: Ord + Clone> BitAnd for Quorums<N> {
     type Output = Self;
 
@@ -247,7 +262,7 @@ impl<N: Ord + Clone> BitAnd for Quorums<N> {
     }
 }
 
-/// A quorum in one of the systems; see [`Quorums::or`].
+/// Requires a quorum in either system; see [`Quorums::or`].
 impl<N: Ord + Clone> BitOr for Quorums<N> {
     type Output = Self;
 

@@ -1,12 +1,14 @@
-//! Systems with two kinds of quorums.
+//! Systems with separate read and write quorums.
 
 use std::fmt;
 
 use crate::{QuorumError, Quorums, check_common};
 
-/// Read quorums and write quorums, each of which meets each of the other kind: a read sees the latest write.
+/// A pair of quorum systems in which every read quorum intersects every write quorum, so that a
+/// read sees the latest write.
 ///
-/// Phase 1 and phase 2 of Flexible Paxos (Howard, Malkhi and Spiegelman 2016) are such kinds, too.
+/// The same requirement applies to the phase 1 and phase 2 quorums of Flexible Paxos (Howard,
+/// Malkhi and Spiegelman 2016).
 ///
 /// ```
 /// use gorums_quorum::{Quorums, ReadWrite};
@@ -26,23 +28,23 @@ pub struct ReadWrite<N> {
 }
 
 impl<N: Ord + Clone> ReadWrite<N> {
-    /// The smallest write quorums that meet all these read quorums: their dual.
+    /// Derives the smallest write quorums that intersect all of `reads`, by taking the dual.
     pub fn of_reads(reads: Quorums<N>) -> Self {
         let writes = reads.dual();
         Self { reads, writes }
     }
 
-    /// The smallest read quorums that meet all these write quorums: their dual.
+    /// Derives the smallest read quorums that intersect all of `writes`, by taking the dual.
     pub fn of_writes(writes: Quorums<N>) -> Self {
         let reads = writes.dual();
         Self { reads, writes }
     }
 
-    /// These reads and writes.
+    /// Combines read and write quorums after checking that they intersect.
     ///
     /// # Errors
     ///
-    /// As for [`with_common`](Self::with_common).
+    /// See [`with_common`](Self::with_common).
     pub fn new(reads: Quorums<N>, writes: Quorums<N>) -> Result<Self, QuorumError>
     where
         N: fmt::Display,
@@ -50,13 +52,15 @@ impl<N: Ord + Clone> ReadWrite<N> {
         Self::with_common(reads, writes, 1)
     }
 
-    /// These reads and writes, each of which have at least `common` nodes in common: `f + 1` or `2f + 1` if `f` nodes may
-    /// be Byzantine.
+    /// Combines read and write quorums after checking that every pair shares at least `common`
+    /// nodes.
+    ///
+    /// Use `f + 1` or `2f + 1` if `f` nodes may be Byzantine.
     ///
     /// # Errors
     ///
-    /// [`QuorumError::Disjoint`] names a read quorum and a write quorum that have fewer.
-    /// [`QuorumError::Undecided`] when there are too many sets to look at.
+    /// Returns [`QuorumError::Disjoint`] with a read and a write quorum that share fewer nodes, or
+    /// [`QuorumError::Undecided`] if there are too many sets to examine.
     pub fn with_common(
         reads: Quorums<N>,
         writes: Quorums<N>,
@@ -71,12 +75,12 @@ impl<N: Ord + Clone> ReadWrite<N> {
 }
 
 impl<N> ReadWrite<N> {
-    /// The quorums of reads.
+    /// Returns the read quorums.
     pub fn reads(&self) -> &Quorums<N> {
         &self.reads
     }
 
-    /// The quorums of writes.
+    /// Returns the write quorums.
     pub fn writes(&self) -> &Quorums<N> {
         &self.writes
     }

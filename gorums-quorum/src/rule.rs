@@ -1,16 +1,16 @@
-//! Which sets of positions are quorums.
+//! The threshold tree that represents a quorum system.
 
 use crate::NodeSet;
 
-/// Which sets of positions are quorums: a tree of thresholds.
+/// A tree of thresholds over node positions.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Rule {
-    /// At least `least` of these nodes.
-    Nodes { least: usize, of: NodeSet },
-    /// Nodes that weigh at least `least` together.
-    Weights { least: u128, of: Box<[Weight]> },
-    /// At least `least` of these rules.
-    Rules { least: usize, of: Box<[Rule]> },
+    /// At least `min` of these nodes.
+    Nodes { min: usize, of: NodeSet },
+    /// Nodes with a combined weight of at least `min`.
+    Weights { min: u128, of: Box<[Weight]> },
+    /// At least `min` of these rules.
+    Rules { min: usize, of: Box<[Rule]> },
 }
 
 /// A node and its weight.
@@ -20,7 +20,7 @@ pub(crate) struct Weight {
     pub(crate) weight: u64,
 }
 
-/// Some of the nodes: those in a set, or those that are not.
+/// A set of nodes or its complement.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Selection<'a> {
     In(&'a NodeSet),
@@ -44,37 +44,35 @@ impl Selection<'_> {
 }
 
 impl Rule {
-    /// One node.
+    /// Creates a rule that requires a single node.
     pub(crate) fn node(position: usize) -> Self {
         Self::Nodes {
-            least: 1,
+            min: 1,
             of: NodeSet::from_iter([position]),
         }
     }
 
-    /// All of the rules, or at least one, or any number in between. Rules that say the same are written in one way.
+    /// Creates a rule that requires `min` of the given rules, in normalized form.
     ///
-    /// `least` is at least 1 and at most the number of rules. Of equal rules, each counts.
-    pub(crate) fn choose(least: usize, of: Vec<Self>) -> Self {
-        if least == of.len() || least == 1 {
-            return Self::all_or_any(least == 1, of);
+    /// `min` must be in `1..=of.len()`. Duplicate rules count separately.
+    pub(crate) fn choose(min: usize, of: Vec<Self>) -> Self {
+        if min == of.len() || min == 1 {
+            return Self::all_or_any(min == 1, of);
         }
         let nodes: Option<NodeSet> = of.iter().map(Self::as_node).collect();
         match nodes {
-            Some(nodes) if nodes.len() == of.len() => Self::Nodes { least, of: nodes },
-            _ => Self::Rules {
-                least,
-                of: of.into(),
-            },
+            Some(nodes) if nodes.len() == of.len() => Self::Nodes { min, of: nodes },
+            _ => Self::Rules { min, of: of.into() },
         }
     }
 
-    /// One of the rules if `any`, otherwise all. Equal rules become one, and a nested rule of the same kind becomes its parts.
+    /// Creates a disjunction if `any` is set, and a conjunction otherwise. Duplicates are removed,
+    /// and nested rules of the same kind are flattened.
     fn all_or_any(any: bool, of: Vec<Self>) -> Self {
         let mut distinct: Vec<Self> = Vec::with_capacity(of.len());
         let mut nodes = NodeSet::new();
         for rule in of {
-            for rule in rule.parts(any) {
+            for rule in rule.operands(any) {
                 match rule.as_node() {
                     Some(node) if !nodes.insert(node) => {}
                     Some(_) => distinct.push(rule),
@@ -83,148 +81,148 @@ impl Rule {
                 }
             }
         }
-        let least = if any { 1 } else { distinct.len() };
+        let min = if any { 1 } else { distinct.len() };
         match distinct.pop() {
             Some(only) if distinct.is_empty() => only,
-            Some(_) if nodes.len() == distinct.len() + 1 => Self::Nodes { least, of: nodes },
+            Some(_) if nodes.len() == distinct.len() + 1 => Self::Nodes { min, of: nodes },
             Some(last) => {
                 distinct.push(last);
                 Self::Rules {
-                    least,
+                    min,
                     of: distinct.into(),
                 }
             }
-            None => Self::Nodes { least, of: nodes },
+            None => Self::Nodes { min, of: nodes },
         }
     }
 
-    /// The rules of which this one needs one if `any`, otherwise all.
-    fn parts(self, any: bool) -> Vec<Self> {
+    /// Splits a disjunction (if `any` is set) or a conjunction into its operands.
+    fn operands(self, any: bool) -> Vec<Self> {
         match self {
-            Self::Nodes { least, of } if least == if any { 1 } else { of.len() } => {
+            Self::Nodes { min, of } if min == if any { 1 } else { of.len() } => {
                 of.iter().map(Self::node).collect()
             }
-            Self::Rules { least, of } if least == if any { 1 } else { of.len() } => of.into_vec(),
+            Self::Rules { min, of } if min == if any { 1 } else { of.len() } => of.into_vec(),
             other => vec![other],
         }
     }
 
-    /// The position, if the rule is about one node.
+    /// Returns the node's position if the rule consists of a single node.
     pub(crate) fn as_node(&self) -> Option<usize> {
         match self {
-            Self::Nodes { least: 1, of } if of.len() == 1 => of.iter().next(),
+            Self::Nodes { min: 1, of } if of.len() == 1 => of.iter().next(),
             _ => None,
         }
     }
 
-    /// Whether the selected nodes include a quorum.
-    pub(crate) fn holds(&self, selection: Selection<'_>) -> bool {
+    /// Returns whether the selected nodes contain a quorum.
+    pub(crate) fn is_satisfied_by(&self, selection: Selection<'_>) -> bool {
         match self {
-            Self::Nodes { least, of } => selection.count(of) >= *least,
-            Self::Weights { least, of } => {
-                let there = of.iter().filter(|node| selection.contains(node.position));
-                there.map(|node| u128::from(node.weight)).sum::<u128>() >= *least
+            Self::Nodes { min, of } => selection.count(of) >= *min,
+            Self::Weights { min, of } => {
+                let selected = of.iter().filter(|node| selection.contains(node.position));
+                selected.map(|node| u128::from(node.weight)).sum::<u128>() >= *min
             }
-            Self::Rules { least, of } => {
-                let holding = of.iter().filter(|rule| rule.holds(selection));
-                holding.take(*least).count() == *least
+            Self::Rules { min, of } => {
+                let satisfied = of.iter().filter(|rule| rule.is_satisfied_by(selection));
+                satisfied.take(*min).count() == *min
             }
         }
     }
 
-    /// The rule whose quorums are the sets that meet each quorum of this one.
+    /// Returns the rule whose quorums are the sets that intersect every quorum of this one.
     pub(crate) fn dual(&self) -> Self {
         match self {
-            Self::Nodes { least, of } => Self::Nodes {
-                least: of.len() + 1 - least,
+            Self::Nodes { min, of } => Self::Nodes {
+                min: of.len() + 1 - min,
                 of: of.clone(),
             },
-            Self::Weights { least, of } => {
+            Self::Weights { min, of } => {
                 let total: u128 = of.iter().map(|node| u128::from(node.weight)).sum();
                 Self::Weights {
-                    least: total + 1 - least,
+                    min: total + 1 - min,
                     of: of.clone(),
                 }
             }
-            Self::Rules { least, of } => Self::Rules {
-                least: of.len() + 1 - least,
+            Self::Rules { min, of } => Self::Rules {
+                min: of.len() + 1 - min,
                 of: of.iter().map(Self::dual).collect(),
             },
         }
     }
 
-    /// The same rule of nodes whose positions are others: `to` has the new one of each.
-    pub(crate) fn moved(&self, to: &[usize]) -> Self {
+    /// Returns a copy with each position `p` replaced by `to[p]`.
+    pub(crate) fn remapped(&self, to: &[usize]) -> Self {
         match self {
-            Self::Nodes { least, of } => Self::Nodes {
-                least: *least,
+            Self::Nodes { min, of } => Self::Nodes {
+                min: *min,
                 of: of.iter().map(|position| to[position]).collect(),
             },
-            Self::Weights { least, of } => {
-                let moved = |node: &Weight| Weight {
+            Self::Weights { min, of } => {
+                let remapped = |node: &Weight| Weight {
                     position: to[node.position],
                     ..*node
                 };
                 Self::Weights {
-                    least: *least,
-                    of: of.iter().map(moved).collect(),
+                    min: *min,
+                    of: of.iter().map(remapped).collect(),
                 }
             }
-            Self::Rules { least, of } => Self::Rules {
-                least: *least,
-                of: of.iter().map(|rule| rule.moved(to)).collect(),
+            Self::Rules { min, of } => Self::Rules {
+                min: *min,
+                of: of.iter().map(|rule| rule.remapped(to)).collect(),
             },
         }
     }
 
-    /// Calls `leaf` with each part that is about nodes.
-    pub(crate) fn each_leaf(&self, leaf: &mut impl FnMut(&Self)) {
+    /// Calls `leaf` for each `Nodes` and `Weights` rule in the tree.
+    pub(crate) fn for_each_leaf(&self, leaf: &mut impl FnMut(&Self)) {
         match self {
-            Self::Rules { of, .. } => of.iter().for_each(|rule| rule.each_leaf(leaf)),
+            Self::Rules { of, .. } => of.iter().for_each(|rule| rule.for_each_leaf(leaf)),
             _ => leaf(self),
         }
     }
 
-    /// Whether each quorum is one of `other`, as far as the shape of the rules shows. `false` may also mean that it does
-    /// not.
+    /// Checks structurally whether every quorum of this rule is a quorum of `other`. The check is
+    /// conservative: it may return `false` although the implication holds.
     pub(crate) fn implies(&self, other: &Self) -> bool {
         if self == other {
             return true;
         }
         match (self, other) {
             (
-                Self::Nodes { least, of },
+                Self::Nodes { min, of },
                 Self::Nodes {
-                    least: other,
+                    min: other,
                     of: among,
                 },
-            ) => least.saturating_sub(of.len() - of.common(among)) >= *other,
+            ) => min.saturating_sub(of.len() - of.common(among)) >= *other,
             (
-                Self::Weights { least, of },
+                Self::Weights { min, of },
                 Self::Weights {
-                    least: other,
+                    min: other,
                     of: among,
                 },
-            ) => of == among && least >= other,
-            (_, Self::Rules { least, of }) if *least == of.len() => {
+            ) => of == among && min >= other,
+            (_, Self::Rules { min, of }) if *min == of.len() => {
                 of.iter().all(|other| self.implies(other))
             }
-            (Self::Rules { least: 1, of }, _) => of.iter().all(|rule| rule.implies(other)),
-            (Self::Rules { least, of }, _)
-                if *least == of.len() && of.iter().any(|rule| rule.implies(other)) =>
+            (Self::Rules { min: 1, of }, _) => of.iter().all(|rule| rule.implies(other)),
+            (Self::Rules { min, of }, _)
+                if *min == of.len() && of.iter().any(|rule| rule.implies(other)) =>
             {
                 true
             }
-            (_, Self::Rules { least: 1, of }) if of.iter().any(|other| self.implies(other)) => true,
+            (_, Self::Rules { min: 1, of }) if of.iter().any(|other| self.implies(other)) => true,
             (
-                Self::Rules { least, of },
+                Self::Rules { min, of },
                 Self::Rules {
-                    least: other,
+                    min: other,
                     of: among,
                 },
             ) => {
                 let pairs = of.iter().zip(among);
-                least >= other
+                min >= other
                     && of.len() == among.len()
                     && pairs.into_iter().all(|(one, other)| one.implies(other))
             }

@@ -1,14 +1,16 @@
-//! Quorum systems by the shape in which nodes are arranged, and by how they fail.
+//! Constructors for grid, hierarchical, Byzantine and fast quorum systems.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::quorums::check;
+use crate::quorums::check_threshold;
 use crate::{QuorumError, Quorums};
 
 impl<N: Ord + Clone> Quorums<N> {
-    /// All nodes of one of `rows`: the read quorums of a grid whose write quorums, the [dual](Self::dual), have one node
-    /// of each row (Cheung, Ammar and Ahamad 1992). Rows may differ in length.
+    /// Creates a grid system that requires all nodes of any one row.
+    ///
+    /// These are the read quorums of a grid. Its write quorums, the [dual](Self::dual), contain one
+    /// node from each row (Cheung, Ammar and Ahamad 1992). Rows may differ in length.
     ///
     /// ```
     /// use gorums_quorum::Quorums;
@@ -21,25 +23,27 @@ impl<N: Ord + Clone> Quorums<N> {
     ///
     /// # Errors
     ///
-    /// When there is no row, or one without nodes.
+    /// Returns an error if there are no rows or a row is empty.
     pub fn row<R>(rows: impl IntoIterator<Item = R>) -> Result<Self, QuorumError>
     where
         R: IntoIterator<Item = N>,
     {
         let rows: Vec<Self> = rows.into_iter().map(Self::all).collect();
-        check(1, "rows", rows.len())?;
+        check_threshold(1, "rows", rows.len())?;
         for row in &rows {
-            check(1, "nodes of a row", row.nodes().len())?;
+            check_threshold(1, "nodes of a row", row.nodes().len())?;
         }
         Ok(Self::combined(1, rows))
     }
 
-    /// A quorum in more than half of `groups`. With majorities of nodes as the groups, it is hierarchical quorum consensus
-    /// (Kumar 1991), whose quorums of nine nodes have four.
+    /// Creates a system that requires a quorum in more than half of `groups`.
+    ///
+    /// If each group is a majority system, this is hierarchical quorum consensus (Kumar 1991). With
+    /// three groups of three nodes, a quorum has four nodes.
     ///
     /// # Errors
     ///
-    /// When there is no group, or a node is a group by itself and given twice.
+    /// Returns an error if there are no groups or a single-node group is listed twice.
     pub fn hierarchical(groups: impl IntoIterator<Item = Self>) -> Result<Self, QuorumError>
     where
         N: fmt::Display,
@@ -48,8 +52,9 @@ impl<N: Ord + Clone> Quorums<N> {
         Self::choose(groups.len() / 2 + 1, groups)
     }
 
-    /// At least `least` nodes, which are in at least `domains` different failure domains. `nodes` has each node with its
-    /// domain: a zone or a rack.
+    /// Creates a system that requires at least `min` nodes in at least `domains` failure domains.
+    ///
+    /// `nodes` pairs each node with its domain, such as a zone or rack.
     ///
     /// ```
     /// use gorums_quorum::Quorums;
@@ -57,7 +62,7 @@ impl<N: Ord + Clone> Quorums<N> {
     /// let zones = [(1, "a"), (2, "a"), (3, "b"), (4, "b"), (5, "c")];
     /// let writes = Quorums::spread(3, 2, zones)?;
     /// assert!(writes.is_quorum_of(&[1, 2, 3]));
-    /// // Reads meet each write: three nodes, or all but one zone.
+    /// // To intersect every write, a read needs three nodes or two complete zones.
     /// let reads = writes.dual();
     /// assert_eq!(reads.to_string(), "choose(3, [1, 2, 3, 4, 5]) | choose(2, [1 & 2, 3 & 4, 5])");
     /// # Ok::<(), gorums_quorum::QuorumError>(())
@@ -65,9 +70,9 @@ impl<N: Ord + Clone> Quorums<N> {
     ///
     /// # Errors
     ///
-    /// When a number is 0 or more than there are.
+    /// Returns an error if `min` or `domains` is 0 or exceeds the number of nodes or domains.
     pub fn spread<D: Ord>(
-        least: usize,
+        min: usize,
         domains: usize,
         nodes: impl IntoIterator<Item = (N, D)>,
     ) -> Result<Self, QuorumError> {
@@ -75,33 +80,37 @@ impl<N: Ord + Clone> Quorums<N> {
         for (node, domain) in nodes {
             by_domain.entry(domain).or_default().push(node);
         }
-        check(domains, "domains", by_domain.len())?;
+        check_threshold(domains, "domains", by_domain.len())?;
         let all = by_domain.values().flatten().cloned();
-        let counted = Self::at_least(least, all)?;
+        let enough_nodes = Self::at_least(min, all)?;
         let any = by_domain.into_values().map(Self::any).collect();
-        Ok(counted.and(Self::combined(domains, any)))
+        Ok(enough_nodes.and(Self::combined(domains, any)))
     }
 
-    /// `f + 1` of `nodes`: one of them is correct, if `f` may be Byzantine.
+    /// Creates a system that requires `f + 1` of `nodes`. With up to `f` Byzantine nodes, every
+    /// quorum contains a correct node.
     ///
     /// # Errors
     ///
-    /// When there are at most `f` nodes.
+    /// Returns an error if there are fewer than `f + 1` nodes.
     pub fn one_correct(f: usize, nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError> {
         Self::at_least(f.saturating_add(1), nodes)
     }
 
-    /// `2f + 1` of `nodes`: most of them are correct, if `f` may be Byzantine.
+    /// Creates a system that requires `2f + 1` of `nodes`. With up to `f` Byzantine nodes, the
+    /// majority of every quorum is correct.
     ///
     /// # Errors
     ///
-    /// When there are at most `2f` nodes.
+    /// Returns an error if there are fewer than `2f + 1` nodes.
     pub fn most_correct(f: usize, nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError> {
         Self::at_least(f.saturating_mul(2).saturating_add(1), nodes)
     }
 
-    /// A Byzantine dissemination system (Malkhi and Reiter 1998): any two quorums have `f + 1` nodes in common, one of which
-    /// is correct. It suffices for values that nodes cannot forge, because they are signed.
+    /// Creates a Byzantine dissemination system (Malkhi and Reiter 1998).
+    ///
+    /// Any two quorums share `f + 1` nodes, so at least one shared node is correct. This is
+    /// sufficient for signed values, which nodes cannot forge.
     ///
     /// ```
     /// use gorums_quorum::Quorums;
@@ -113,7 +122,8 @@ impl<N: Ord + Clone> Quorums<N> {
     ///
     /// # Errors
     ///
-    /// When there are fewer than `3f + 1` nodes: then `f` silent nodes can block all quorums.
+    /// Returns an error if there are fewer than `3f + 1` nodes, because `f` unresponsive nodes
+    /// could then block every quorum.
     pub fn dissemination(
         f: usize,
         nodes: impl IntoIterator<Item = N>,
@@ -121,41 +131,46 @@ impl<N: Ord + Clone> Quorums<N> {
         Self::byzantine(f, 3, nodes)
     }
 
-    /// A Byzantine masking system (Malkhi and Reiter 1998): any two quorums have `2f + 1` nodes in common, most of which
-    /// are correct. It masks forged values.
+    /// Creates a Byzantine masking system (Malkhi and Reiter 1998).
+    ///
+    /// Any two quorums share `2f + 1` nodes, so the correct nodes among them outvote forged values.
     ///
     /// # Errors
     ///
-    /// When there are fewer than `4f + 1` nodes: then `f` silent nodes can block all quorums.
+    /// Returns an error if there are fewer than `4f + 1` nodes, because `f` unresponsive nodes
+    /// could then block every quorum.
     pub fn masking(f: usize, nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError> {
         Self::byzantine(f, 4, nodes)
     }
 
-    /// Quorums of which two have `(times - 2) * f + 1` of `nodes` in common.
+    /// Creates a system in which any two quorums share `(factor - 2) * f + 1` nodes.
     fn byzantine(
         f: usize,
-        times: usize,
+        factor: usize,
         nodes: impl IntoIterator<Item = N>,
     ) -> Result<Self, QuorumError> {
         let nodes: Vec<N> = nodes.into_iter().collect();
-        let quorums = Self::counted(nodes, |nodes| {
-            let common = f.saturating_mul(times - 2).saturating_add(1);
+        let quorums = Self::with_threshold(nodes, |nodes| {
+            let common = f.saturating_mul(factor - 2).saturating_add(1);
             nodes.saturating_add(common).div_ceil(2)
         });
-        let (nodes, needed) = (quorums.nodes().len(), f.saturating_mul(times));
-        match nodes > needed {
-            true => Ok(quorums),
-            false => Err(QuorumError::TooFew {
+        let (nodes, needed) = (quorums.nodes().len(), f.saturating_mul(factor));
+        if nodes > needed {
+            Ok(quorums)
+        } else {
+            Err(QuorumError::TooFew {
                 nodes,
                 byzantine: f,
                 needed: needed.saturating_add(1),
-            }),
+            })
         }
     }
 
-    /// The fast quorums of Fast Flexible Paxos (Howard, Charapko and Mortier 2021), if the quorums of phase 1 have `phase_1`
-    /// of `nodes`: the smallest such that two fast quorums and one of phase 1 have a node in common. With a majority in
-    /// phase 1, these are the fast quorums of Fast Paxos (Lamport 2006).
+    /// Creates the fast quorums of Fast Flexible Paxos (Howard, Charapko and Mortier 2021).
+    ///
+    /// `phase_1` is the size of a phase 1 quorum. The result has the smallest threshold for which
+    /// any two fast quorums and any phase 1 quorum share a node. If phase 1 uses majorities, these
+    /// are the fast quorums of Fast Paxos (Lamport 2006).
     ///
     /// ```
     /// use gorums_quorum::Quorums;
@@ -166,17 +181,19 @@ impl<N: Ord + Clone> Quorums<N> {
     ///
     /// # Errors
     ///
-    /// When `phase_1` is 0 or more than there are nodes.
+    /// Returns an error if `phase_1` is 0 or exceeds the number of nodes.
     pub fn fast(phase_1: usize, nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError> {
         let all = Self::all(nodes);
         let nodes = all.nodes();
-        check(phase_1, "nodes", nodes.len())?;
-        let least = (2 * nodes.len() - phase_1) / 2 + 1;
-        Self::at_least(least, nodes.iter().cloned())
+        check_threshold(phase_1, "nodes", nodes.len())?;
+        let min = (2 * nodes.len() - phase_1) / 2 + 1;
+        Self::at_least(min, nodes.iter().cloned())
     }
 
-    /// The fast quorums of EPaxos (Moraru, Andersen and Kaminsky 2013), the command's leader included: `f + (f + 1) / 2` of
-    /// `nodes`, of which a minority, `f`, may fail.
+    /// Creates the fast quorums of EPaxos (Moraru, Andersen and Kaminsky 2013).
+    ///
+    /// With `2f + 1` nodes, of which `f` may fail, a fast quorum has `f + (f + 1) / 2` nodes,
+    /// including the command leader.
     ///
     /// ```
     /// use gorums_quorum::Quorums;
@@ -189,16 +206,18 @@ impl<N: Ord + Clone> Quorums<N> {
     ///
     /// # Errors
     ///
-    /// When the number of nodes is not `2f + 1`, for which EPaxos defines them: two such quorums of four nodes need not meet.
+    /// Returns an error if the number of nodes is even. EPaxos only defines its quorums for
+    /// `2f + 1` nodes; with four nodes, for example, they need not intersect.
     pub fn epaxos(nodes: impl IntoIterator<Item = N>) -> Result<Self, QuorumError> {
-        let quorums = Self::counted(nodes, |nodes| {
+        let quorums = Self::with_threshold(nodes, |nodes| {
             let f = nodes / 2;
             f + f.div_ceil(2)
         });
         let nodes = quorums.nodes().len();
-        match nodes.is_multiple_of(2) {
-            true => Err(QuorumError::Even { nodes }),
-            false => Ok(quorums),
+        if nodes.is_multiple_of(2) {
+            Err(QuorumError::Even { nodes })
+        } else {
+            Ok(quorums)
         }
     }
 }
@@ -209,7 +228,7 @@ mod tests {
     use crate::check_common;
 
     #[test]
-    fn too_few_nodes_for_the_byzantine_ones_are_refused() {
+    fn byzantine_systems_reject_too_few_nodes() {
         let error = Quorums::dissemination(1, 1..=3).unwrap_err().to_string();
         assert_eq!(error, "3 nodes, of which 1 may be Byzantine: 4 are needed");
         let error = Quorums::masking(2, 1..=8).unwrap_err().to_string();
@@ -232,7 +251,7 @@ mod tests {
     fn epaxos_needs_an_odd_number_of_nodes() {
         for nodes in [0, 2, 4, 6, 8] {
             let error = Quorums::epaxos(0..nodes).unwrap_err().to_string();
-            let expected = format!("{nodes} nodes: these quorums need 2f + 1, an odd number");
+            let expected = format!("expected an odd number of nodes (2f + 1), got {nodes}");
             assert_eq!(error, expected);
         }
         for nodes in [1, 3, 5, 7, 9, 11] {
@@ -242,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_and_domains_have_to_be_there() {
+    fn empty_rows_and_unreachable_thresholds_are_rejected() {
         assert!(Quorums::<u32>::row([[]; 0]).is_err());
         assert!(Quorums::row([vec![1], vec![]]).is_err());
         assert!(Quorums::spread(2, 3, [(1, "a"), (2, "b")]).is_err());

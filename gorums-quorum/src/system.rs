@@ -1,13 +1,14 @@
-//! The interface of all quorum systems.
+//! The [`QuorumSystem`] trait.
 
 use std::sync::Arc;
 
 use crate::{NodeSet, Universe, Verdict};
 
-/// A rule that says which sets of nodes are quorums.
+/// A rule that defines which sets of nodes are quorums.
 ///
-/// It has to be monotone: a set that includes a quorum is a quorum. [`Quorums`](crate::Quorums) has the usual systems and
-/// what can be combined from them; implement the trait for a rule that cannot.
+/// The rule must be monotone: every superset of a quorum is a quorum. [`Quorums`](crate::Quorums)
+/// covers the standard systems and their combinations. Implement this trait for a rule that it
+/// cannot express.
 ///
 /// ```
 /// use gorums_quorum::{NodeSet, QuorumSystem, Universe, Verdict};
@@ -35,23 +36,24 @@ use crate::{NodeSet, Universe, Verdict};
 /// assert_eq!(system.verdict(&set(&[2, 3]), &set(&[1])), Verdict::Impossible);
 /// ```
 pub trait QuorumSystem {
-    /// What identifies a node.
+    /// The type that identifies a node.
     type Node: Ord;
 
-    /// The nodes that count.
+    /// Returns all nodes of the system.
     fn universe(&self) -> &Universe<Self::Node>;
 
-    /// Whether `nodes` include a quorum.
+    /// Returns whether `nodes` contain a quorum.
     fn is_quorum(&self, nodes: &NodeSet) -> bool;
 
-    /// Whether there is a quorum without any of the nodes in `no`.
+    /// Returns whether a quorum can form without the nodes in `no`.
     fn is_quorum_without(&self, no: &NodeSet) -> bool {
         let mut rest = self.universe().all();
         rest.subtract(no);
         self.is_quorum(&rest)
     }
 
-    /// What is known once the nodes in `yes` have said yes, and those in `no` can no longer say it.
+    /// Returns whether a quorum has formed or can still form, given that the nodes in `yes` voted
+    /// yes and the nodes in `no` never will.
     fn verdict(&self, yes: &NodeSet, no: &NodeSet) -> Verdict {
         if self.is_quorum(yes) {
             Verdict::Formed

@@ -1,4 +1,4 @@
-//! The nodes that a quorum system is made of.
+//! The nodes of a quorum system.
 
 use std::fmt;
 use std::ops::Deref;
@@ -6,20 +6,21 @@ use std::sync::Arc;
 
 use crate::NodeSet;
 
-/// The nodes that a quorum system is made of, in ascending order and each once. A [`NodeSet`] refers to them by their
-/// positions.
+/// The sorted, distinct nodes of a quorum system.
 ///
-/// It is cheap to clone.
+/// A [`NodeSet`] refers to nodes by their positions in the universe.
+///
+/// A `Universe` is cheap to clone.
 #[derive(PartialEq, Eq, Hash)]
 pub struct Universe<N>(Arc<[N]>);
 
 impl<N: Ord> Universe<N> {
-    /// The position of a node.
+    /// Returns the position of `node`, or `None` if it is not in the universe.
     pub fn position(&self, node: &N) -> Option<usize> {
         self.0.binary_search(node).ok()
     }
 
-    /// The positions of those of `nodes` that are in the universe.
+    /// Converts `nodes` to a set of positions. Nodes outside the universe are ignored.
     pub fn set<'a>(&self, nodes: impl IntoIterator<Item = &'a N>) -> NodeSet
     where
         N: 'a,
@@ -30,17 +31,18 @@ impl<N: Ord> Universe<N> {
 }
 
 impl<N> Universe<N> {
-    /// The nodes at the positions in `set`, in ascending order.
+    /// Iterates over the nodes in `set`, in ascending order.
     pub fn nodes<'a>(&'a self, set: &'a NodeSet) -> impl Iterator<Item = &'a N> {
         set.iter().filter_map(|position| self.0.get(position))
     }
 
-    /// The positions of all nodes.
+    /// Returns the set of all nodes.
     pub fn all(&self) -> NodeSet {
         NodeSet::first(self.0.len())
     }
 
-    /// Whether both are the same value. It is then not necessary to compare their nodes.
+    /// Returns whether both universes share one allocation. This implies equality and is faster
+    /// than comparing their nodes.
     pub fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }

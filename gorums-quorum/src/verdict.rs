@@ -1,15 +1,15 @@
-//! What is known about a quorum.
+//! The state of a vote.
 
-/// What is known about a quorum while its nodes answer.
+/// The state of a vote: whether a quorum has formed, can still form, or cannot form.
 ///
-/// Verdicts are monotone: as more nodes say yes or no, and none of them takes it back, `Possible` becomes `Formed` or
-/// `Impossible`, which stay.
+/// As long as no node changes its vote, the verdict only moves from `Possible` to `Formed` or
+/// `Impossible`, both of which are final.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Verdict {
-    /// The nodes that have said yes are a quorum.
+    /// The nodes that voted yes form a quorum.
     Formed,
-    /// They are not, and they are together with the nodes that have said nothing yet.
+    /// There is no quorum yet, but the remaining nodes can still complete one.
     Possible,
-    /// Too many nodes have said no.
+    /// Too many nodes voted no for a quorum to form.
     Impossible,
 }

@@ -1,10 +1,10 @@
-//! Counting yes and no.
+//! Counting of yes and no votes.
 
 use crate::{NodeSet, QuorumSystem, Verdict};
 
-/// The nodes that have said yes or no to something, an election for example.
+/// A tally of yes and no votes, for example in a leader election.
 ///
-/// A node counts once, whatever it says: what it said first stands.
+/// Only the first vote of each node counts.
 ///
 /// ```
 /// use gorums_quorum::{Quorums, Verdict, Votes};
@@ -24,7 +24,7 @@ pub struct Votes<S> {
 }
 
 impl<S: QuorumSystem> Votes<S> {
-    /// No votes yet.
+    /// Creates an empty tally.
     pub fn new(system: S) -> Self {
         let nodes = system.universe().len();
         Self {
@@ -34,7 +34,7 @@ impl<S: QuorumSystem> Votes<S> {
         }
     }
 
-    /// Counts a yes.
+    /// Records a yes vote and returns the new verdict.
     pub fn yes(&mut self, node: &S::Node) -> Verdict {
         if let Some(position) = self.system.universe().position(node)
             && !self.no.contains(position)
@@ -44,7 +44,7 @@ impl<S: QuorumSystem> Votes<S> {
         self.verdict()
     }
 
-    /// Counts a no, or that the node will not answer.
+    /// Records a no vote and returns the new verdict. Also use this for a node that will not reply.
     pub fn no(&mut self, node: &S::Node) -> Verdict {
         if let Some(position) = self.system.universe().position(node)
             && !self.yes.contains(position)
@@ -54,12 +54,12 @@ impl<S: QuorumSystem> Votes<S> {
         self.verdict()
     }
 
-    /// What is known now.
+    /// Returns the current verdict.
     pub fn verdict(&self) -> Verdict {
         self.system.verdict(&self.yes, &self.no)
     }
 
-    /// The nodes that have said yes, in ascending order.
+    /// Iterates over the nodes that voted yes, in ascending order.
     pub fn supporters(&self) -> impl Iterator<Item = &S::Node> {
         self.system.universe().nodes(&self.yes)
     }

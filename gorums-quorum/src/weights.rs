@@ -1,47 +1,47 @@
-//! Quorums by weight.
+//! Weighted quorum systems.
 
 use std::fmt;
 
 use crate::rule::{Rule, Weight};
 use crate::{QuorumError, Quorums, Universe};
 
-/// How much a quorum has to weigh.
+/// The weight that a quorum requires, either absolute or as a fraction of the total.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Share(Least);
+pub struct Share(Threshold);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Least {
+enum Threshold {
     AtLeast(u128),
     MoreThan { numerator: u64, denominator: u64 },
 }
 
 impl Share {
-    /// So much, or more.
+    /// Requires at least `weight`.
     pub const fn at_least(weight: u128) -> Self {
-        Self(Least::AtLeast(weight))
+        Self(Threshold::AtLeast(weight))
     }
 
-    /// More than this share of the total weight.
+    /// Requires more than `numerator / denominator` of the total weight.
     pub const fn more_than(numerator: u64, denominator: u64) -> Self {
-        Self(Least::MoreThan {
+        Self(Threshold::MoreThan {
             numerator,
             denominator,
         })
     }
 
-    /// The least weight of a quorum, given the total.
+    /// Returns the minimum weight of a quorum, given the total weight.
     fn of(self, total: u128) -> Result<u128, QuorumError> {
         match self.0 {
-            Least::AtLeast(weight) => Ok(weight),
-            Least::MoreThan {
+            Threshold::AtLeast(weight) => Ok(weight),
+            Threshold::MoreThan {
                 numerator,
                 denominator,
             } if numerator < denominator => {
                 let (part, whole) = (u128::from(numerator), u128::from(denominator));
-                // In two steps, so that nothing overflows.
+                // Computed in two steps to avoid overflow.
                 Ok(total / whole * part + total % whole * part / whole + 1)
             }
-            Least::MoreThan {
+            Threshold::MoreThan {
                 numerator,
                 denominator,
             } => Err(QuorumError::NoShare {
@@ -53,7 +53,9 @@ impl Share {
 }
 
 impl<N: Ord + Clone + fmt::Display> Quorums<N> {
-    /// Nodes that weigh at least `least` together (Gifford 1979): votes or stake, for example. The arithmetic is exact.
+    /// Creates a system that requires a combined weight of `min` (Gifford 1979).
+    ///
+    /// Weights can represent votes or stake, for example. The arithmetic is exact.
     ///
     /// ```
     /// use gorums_quorum::{Quorums, Share};
@@ -66,10 +68,11 @@ impl<N: Ord + Clone + fmt::Display> Quorums<N> {
     ///
     /// # Errors
     ///
-    /// When a node is given twice, a quorum would weigh nothing or more than all nodes, or the share is not below 1.
+    /// Returns an error if a node is listed twice, the required weight is 0 or exceeds the total,
+    /// or a fractional share is not less than 1.
     pub fn weights(
         weights: impl IntoIterator<Item = (N, u64)>,
-        least: Share,
+        min: Share,
     ) -> Result<Self, QuorumError> {
         let mut weights: Vec<(N, u64)> = weights.into_iter().collect();
         weights.sort_unstable();
@@ -78,20 +81,24 @@ impl<N: Ord + Clone + fmt::Display> Quorums<N> {
                 node: pair[0].0.to_string(),
             });
         }
-        let there: u128 = weights.iter().map(|(_, weight)| u128::from(*weight)).sum();
-        let least = least.of(there)?;
-        match least {
+        let total: u128 = weights.iter().map(|(_, weight)| u128::from(*weight)).sum();
+        let min = min.of(total)?;
+        match min {
             0 => return Err(QuorumError::Zero { of: "weight" }),
-            least if least > there => {
+            min if min > total => {
                 let of = "weight";
-                return Err(QuorumError::TooMany { least, of, there });
+                return Err(QuorumError::TooMany {
+                    least: min,
+                    of,
+                    there: total,
+                });
             }
             _ => {}
         }
         let weighed = weights.iter().enumerate();
         let of = weighed.map(|(position, &(_, weight))| Weight { position, weight });
         let rule = Rule::Weights {
-            least,
+            min,
             of: of.collect(),
         };
         let universe: Universe<N> = weights.into_iter().map(|(node, _)| node).collect();
@@ -104,9 +111,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shares_are_exact_up_to_the_greatest_weights() {
-        let most = u128::from(u64::MAX);
-        let total = most * 1024;
+    fn shares_are_exact_for_maximum_weights() {
+        let max = u128::from(u64::MAX);
+        let total = max * 1024;
         assert_eq!(Share::more_than(2, 3).of(total), Ok(total / 3 * 2 + 1));
         let nearly_all = Share::more_than(u64::MAX - 1, u64::MAX).of(total);
         assert_eq!(nearly_all, Ok(total - 1024 + 1));
@@ -115,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn weights_without_a_quorum_are_refused() {
+    fn invalid_weights_are_rejected() {
         let weights =
             |share| Quorums::weights([("a", 1), ("b", 2)], share).map(|it| it.to_string());
         let errors = [

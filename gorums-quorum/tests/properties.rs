@@ -1,4 +1,4 @@
-//! What holds for all quorum systems, tried on random ones, and on all sets of nodes where these are few.
+//! Property tests on random quorum systems. Small systems are checked on every set of nodes.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use gorums_quorum::{
     check_common,
 };
 
-/// A system as the text of an expression says it.
+/// A naive model of a quorum system, used as the test oracle.
 enum Expression {
     Node(u32),
     Choose(usize, Vec<Expression>),
@@ -16,7 +16,7 @@ enum Expression {
 }
 
 impl Expression {
-    /// A random system of some of `nodes` nodes, at most `depth` deep.
+    /// Generates an expression over up to `nodes` nodes, nested at most `depth` levels.
     fn random(random: &mut Rng, nodes: u32, depth: usize) -> Self {
         match random.usize(..if depth == 0 { 1 } else { 5 }) {
             0 => Self::Node(random.u32(1..=nodes)),
@@ -33,8 +33,8 @@ impl Expression {
                 let mut all: Vec<u32> = (1..=nodes).collect();
                 random.shuffle(&mut all);
                 all.truncate(random.usize(1..=nodes as usize));
-                let least = random.usize(1..=all.len());
-                Self::Choose(least, all.into_iter().map(Self::Node).collect())
+                let min = random.usize(1..=all.len());
+                Self::Choose(min, all.into_iter().map(Self::Node).collect())
             }
             _ => {
                 let parts = random.usize(1..=3);
@@ -48,42 +48,43 @@ impl Expression {
     fn system(&self) -> Result<Quorums<u32>, QuorumError> {
         match self {
             Self::Node(node) => Ok(Quorums::node(*node)),
-            Self::Choose(least, of) => {
+            Self::Choose(min, of) => {
                 let of: Result<Vec<_>, _> = of.iter().map(Self::system).collect();
-                Quorums::choose(*least, of?)
+                Quorums::choose(*min, of?)
             }
-            Self::Weights(least, of) => {
-                Quorums::weights(of.iter().copied(), Share::at_least(*least))
-            }
+            Self::Weights(min, of) => Quorums::weights(of.iter().copied(), Share::at_least(*min)),
         }
     }
 
     fn holds(&self, nodes: &BTreeSet<u32>) -> bool {
         match self {
             Self::Node(node) => nodes.contains(node),
-            Self::Choose(least, of) => of.iter().filter(|part| part.holds(nodes)).count() >= *least,
-            Self::Weights(least, of) => {
-                let there = of.iter().filter(|(node, _)| nodes.contains(node));
-                there.map(|(_, weight)| u128::from(*weight)).sum::<u128>() >= *least
+            Self::Choose(min, of) => of.iter().filter(|part| part.holds(nodes)).count() >= *min,
+            Self::Weights(min, of) => {
+                let available = of.iter().filter(|(node, _)| nodes.contains(node));
+                available
+                    .map(|(_, weight)| u128::from(*weight))
+                    .sum::<u128>()
+                    >= *min
             }
         }
     }
 }
 
-/// Random systems of up to `nodes` nodes, with what they were made from.
+/// Generates random systems of up to `nodes` nodes, each with its model.
 fn systems(nodes: u32, count: u64) -> impl Iterator<Item = (Expression, Quorums<u32>)> {
     (0..count).filter_map(move |seed| {
         let mut random = Rng::with_seed(seed);
         let nodes = random.u32(1..=nodes);
         let expression = Expression::random(&mut random, nodes, 3);
-        // A node that is chosen twice is refused.
+        // Skip expressions that are rejected for a duplicate node.
         let system = expression.system().ok()?;
         Some((expression, system))
     })
 }
 
-/// The usual systems of `n` nodes.
-fn usual(n: u32) -> Result<Vec<Quorums<u32>>, QuorumError> {
+/// Returns the standard systems over `n` nodes.
+fn standard_systems(n: u32) -> Result<Vec<Quorums<u32>>, QuorumError> {
     let nodes = || 1..=n;
     let rows = (1..=n).step_by(3).map(|first| first..=(first + 2).min(n));
     let mut all = vec![
@@ -140,7 +141,7 @@ fn verdicts_are_monotone_and_final_once_all_have_answered() -> Result<(), Quorum
         assert_monotone(&system, &mut random);
     }
     for n in [1, 2, 3, 4, 5, 7, 9, 64, 65, 255, 256, 257, 1024] {
-        for system in usual(n)? {
+        for system in standard_systems(n)? {
             for _ in 0..5 {
                 assert_monotone(&system, &mut random);
             }
@@ -150,7 +151,7 @@ fn verdicts_are_monotone_and_final_once_all_have_answered() -> Result<(), Quorum
 }
 
 #[test]
-fn evaluation_on_bits_agrees_with_a_naive_one() {
+fn bitset_evaluation_matches_the_naive_model() {
     for (expression, system) in systems(8, 2000) {
         for set in subsets(system.nodes().len()) {
             let nodes: BTreeSet<u32> = system.universe().nodes(&set).copied().collect();
@@ -180,17 +181,23 @@ fn evaluation_on_bits_agrees_with_a_naive_one() {
 
 #[test]
 fn the_dual_of_the_dual_is_the_system() -> Result<(), QuorumError> {
-    let usual = [usual(7)?, usual(1024)?].concat();
-    for system in systems(12, 2000).map(|(_, system)| system).chain(usual) {
+    let standard_systems = [standard_systems(7)?, standard_systems(1024)?].concat();
+    for system in systems(12, 2000)
+        .map(|(_, system)| system)
+        .chain(standard_systems)
+    {
         assert_eq!(system.dual().dual(), system);
     }
     Ok(())
 }
 
 #[test]
-fn the_printed_form_parses_back_to_an_equal_system() -> Result<(), QuorumError> {
-    let usual = [usual(7)?, usual(100)?].concat();
-    for system in systems(12, 2000).map(|(_, system)| system).chain(usual) {
+fn display_and_parse_round_trip() -> Result<(), QuorumError> {
+    let standard_systems = [standard_systems(7)?, standard_systems(100)?].concat();
+    for system in systems(12, 2000)
+        .map(|(_, system)| system)
+        .chain(standard_systems)
+    {
         for system in [system.dual(), system] {
             assert_eq!(system.to_string().parse().as_ref(), Ok(&system), "{system}");
         }
@@ -199,18 +206,18 @@ fn the_printed_form_parses_back_to_an_equal_system() -> Result<(), QuorumError> 
 }
 
 #[test]
-fn a_set_is_a_quorum_of_the_dual_if_it_meets_each_quorum() {
+fn dual_quorums_are_the_sets_that_intersect_every_quorum() {
     for (_, system) in systems(7, 1000) {
         let (nodes, dual) = (system.nodes().len(), system.dual());
         let quorums: Vec<_> = subsets(nodes).filter(|set| system.is_quorum(set)).collect();
         for set in subsets(nodes) {
-            let meets = quorums.iter().all(|quorum| quorum.common(&set) > 0);
-            assert_eq!(dual.is_quorum(&set), meets, "{system}: {set:?}");
+            let intersects = quorums.iter().all(|quorum| quorum.common(&set) > 0);
+            assert_eq!(dual.is_quorum(&set), intersects, "{system}: {set:?}");
         }
     }
 }
 
-/// Quorums of both systems that have less than `common` nodes in common, by looking at all.
+/// Checks by brute force whether a quorum of `a` and one of `b` share fewer than `common` nodes.
 fn disjoint(a: &Quorums<u32>, b: &Quorums<u32>, common: usize) -> bool {
     let all = a.clone() & b.clone();
     let quorums = |system: &Quorums<u32>| {
@@ -223,7 +230,7 @@ fn disjoint(a: &Quorums<u32>, b: &Quorums<u32>, common: usize) -> bool {
 }
 
 #[test]
-fn the_check_of_intersections_agrees_with_looking_at_all_quorums() {
+fn check_common_matches_brute_force() {
     let all: Vec<_> = systems(7, 400).map(|(_, system)| system).collect();
     for pair in all.windows(2) {
         for common in 1..=3 {
@@ -246,9 +253,9 @@ fn the_check_of_intersections_agrees_with_looking_at_all_quorums() {
 }
 
 #[test]
-fn reads_and_their_dual_writes_meet() -> Result<(), QuorumError> {
+fn read_quorums_intersect_their_dual() -> Result<(), QuorumError> {
     for n in 1..=7 {
-        for reads in usual(n)? {
+        for reads in standard_systems(n)? {
             let system = ReadWrite::of_reads(reads);
             assert!(!disjoint(system.reads(), system.writes(), 1), "{system:?}");
             assert!(ReadWrite::new(system.reads().clone(), system.writes().clone()).is_ok());
@@ -256,7 +263,7 @@ fn reads_and_their_dual_writes_meet() -> Result<(), QuorumError> {
     }
     let mut random = Rng::with_seed(3);
     for n in [64, 200, 1024] {
-        for reads in usual(n)? {
+        for reads in standard_systems(n)? {
             let system = ReadWrite::of_writes(reads);
             assert!(ReadWrite::new(system.reads().clone(), system.writes().clone()).is_ok());
             for _ in 0..50 {
@@ -317,7 +324,7 @@ fn byzantine_quorums_have_enough_nodes_in_common() -> Result<(), QuorumError> {
 }
 
 #[test]
-fn fast_quorums_meet_twice_in_each_classic_one() -> Result<(), QuorumError> {
+fn two_fast_quorums_intersect_in_every_classic_quorum() -> Result<(), QuorumError> {
     for n in [3, 4, 5, 6, 7, 8, 64, 200] {
         let few = n < 9;
         for phase_1 in (1..=n as usize).step_by(if few { 1 } else { 60 }) {
@@ -339,7 +346,7 @@ fn fast_quorums_meet_twice_in_each_classic_one() -> Result<(), QuorumError> {
 }
 
 #[test]
-fn minimal_quorums_are_all_that_include_no_smaller_one() {
+fn minimal_quorums_match_brute_force() {
     for (_, system) in systems(7, 1000) {
         let quorums: Vec<_> = subsets(system.nodes().len())
             .filter(|set| system.is_quorum(set))
@@ -362,27 +369,29 @@ fn minimal_quorums_are_all_that_include_no_smaller_one() {
 fn a_pick_is_a_minimal_quorum_of_available_nodes() {
     let mut random = Rng::with_seed(4);
     for (_, system) in systems(12, 2000) {
-        let there = random_set(&mut random, system.nodes().len());
+        let available = random_set(&mut random, system.nodes().len());
         let cost = |node: &u32| {
             let position = system.universe().position(node)?;
-            there.contains(position).then_some(u64::from(*node) * 7 % 5)
+            available
+                .contains(position)
+                .then_some(u64::from(*node) * 7 % 5)
         };
         match system.pick(cost) {
             Some(picked) => {
-                assert!(picked.is_subset(&there) && system.is_quorum(&picked));
+                assert!(picked.is_subset(&available) && system.is_quorum(&picked));
                 for node in picked.iter() {
                     let mut smaller = picked.clone();
                     smaller.remove(node);
                     assert!(!system.is_quorum(&smaller), "{system}: {picked:?}");
                 }
             }
-            None => assert!(!system.is_quorum(&there), "{system}: {there:?}"),
+            None => assert!(!system.is_quorum(&available), "{system}: {available:?}"),
         }
     }
 }
 
 #[test]
-fn the_acknowledged_index_is_the_greatest_that_a_quorum_has() {
+fn commit_index_is_the_highest_acknowledged_by_a_quorum() {
     let mut random = Rng::with_seed(5);
     for (_, system) in systems(9, 500) {
         let mut indices = vec![0; system.nodes().len()];
@@ -391,11 +400,11 @@ fn the_acknowledged_index_is_the_greatest_that_a_quorum_has() {
             let at = random.usize(..indices.len());
             let index = random.u64(..40);
             indices[at] = index.max(indices[at]);
-            let has = |least: u64| {
-                let nodes = (0..indices.len()).filter(|&at| indices[at] >= least);
+            let has = |min: u64| {
+                let nodes = (0..indices.len()).filter(|&at| indices[at] >= min);
                 system.is_quorum(&nodes.collect())
             };
-            let expected = (0..40).rev().find(|&least| has(least));
+            let expected = (0..40).rev().find(|&min| has(min));
             assert_eq!(
                 Some(log.acknowledge(&system.nodes()[at], index)),
                 expected,

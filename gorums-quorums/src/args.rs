@@ -1,4 +1,4 @@
-//! The command line.
+//! Command-line arguments.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,103 +8,103 @@ use gorums_quorums::{Metric, ReadFractions};
 
 use crate::node_spec::{Capacities, NodeSpec};
 
-/// Analyses quorum systems, and searches for the best one.
+/// Analyse quorum systems and search for the best one.
 ///
-/// A strategy says which quorums are used how often. Of each, these are told:
+/// A strategy says how often to use each quorum. Strategies are compared by:
 ///
-///   load      for how many seconds a command keeps the busiest node busy
-///   capacity  how many commands per second can be done until the busiest node
-///             is always busy
-///   latency   after how many seconds a quorum has answered, on average
-///   network   how many nodes a command is sent to, on average
+///   load      seconds that the busiest node spends per command
+///   capacity  commands per second at which the busiest node is saturated
+///   latency   mean time in seconds until a quorum has replied
+///   network   mean number of nodes contacted per command
 ///
-/// They hold for calls that go to one quorum. A call to all nodes loads all.
+/// These numbers apply to calls that contact only one quorum. A call to all
+/// nodes puts load on every node.
 #[derive(Debug, Parser)]
 #[command(name = "gorums-quorums", version, verbatim_doc_comment)]
 pub(crate) struct Args {
-    /// What to do
     #[command(subcommand)]
     pub(crate) command: Command,
 }
 
-/// What to do.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Analyse a quorum system, and find its best strategy
+    /// Analyse a quorum system and find its optimal strategy
     Analyze(Analyze),
-    /// Search for the best quorum system of some nodes
+    /// Search for the best quorum system for a set of nodes
     Search(Search),
 }
 
-const EXPRESSIONS: &str = "\
+const ANALYZE_HELP: &str = "\
 Expressions:
   a                              a node
-  a & b, a * b                   a quorum of each; binds more than |
-  a | b, a + b                   a quorum of one of them
-  choose(2, [a, b & c, d])       quorums of at least 2 of the list
+  a & b, a * b                   a quorum of both; binds more tightly than |
+  a | b, a + b                   a quorum of either
+  choose(2, [a, b & c, d])       quorums of at least 2 list items
   majority([a, b, c])            more than half of the list; also all and any
-  weights(4, [a: 3, b: 2, c: 1]) nodes that weigh at least 4 together
-  weights(2/3, [a: 3, b: 2])     nodes that weigh more than 2/3 of all
+  weights(4, [a: 3, b: 2, c: 1]) nodes with a combined weight of at least 4
+  weights(2/3, [a: 3, b: 2])     nodes with more than 2/3 of the total weight
 
 Examples:
   gorums-quorums analyze 'a*b*c + d*e*f' --reads 0.75
   gorums-quorums analyze 'majority([a, b, c])' --node a:1000 --node b,c:500 --node a,b@0.01
   gorums-quorums analyze 'a*b + c*d' --optimize latency --max-load 1/150 --svg load.svg
 
-Exit code: 0 with an answer, 1 if there is none, 2 if the question is not understood.";
+Exit code: 0 on success, 1 if there is no result, 2 if the input is invalid.";
 
-/// The analysis of a system.
+/// Arguments of the `analyze` subcommand.
 #[derive(Debug, ClapArgs)]
-#[command(after_help = EXPRESSIONS, group(ArgGroup::new("system").required(true).multiple(true)))]
+#[command(after_help = ANALYZE_HELP, group(ArgGroup::new("system").required(true).multiple(true)))]
 pub(crate) struct Analyze {
-    /// The quorums of reads. Without --writes, those of writes are the dual: all sets that meet each read quorum
+    /// The read quorums. Without --writes, the write quorums are their dual: all sets that
+    /// intersect every read quorum
     #[arg(value_name = "EXPRESSION", group = "system")]
     pub(crate) expression: Option<String>,
 
-    /// The quorums of writes. Without an expression for reads, those of reads are the dual
+    /// The write quorums. If no read quorums are given, they are the dual of these
     #[arg(long, value_name = "EXPRESSION", group = "system")]
     pub(crate) writes: Option<String>,
 
     #[command(flatten)]
-    pub(crate) asked: Asked,
+    pub(crate) common: CommonArgs,
 }
 
-const SEARCHED: &str = "\
-All systems are looked at in which each node has one place, as in
-choose(2, [a, b & c, d]), the least nested first. Writes are the dual of reads.
-There are 13684 systems of six nodes, and many more of seven. Of nodes that can
-do the same there are fewer.
+const SEARCH_HELP: &str = "\
+The search covers all systems in which each node appears once, such as
+choose(2, [a, b & c, d]), starting with the least nested. Write quorums are the
+dual of the read quorums. Six distinct nodes give 13684 systems, and seven give
+many more. Nodes with equal capacity and latency reduce that number.
 
 Examples:
   gorums-quorums search a b c d e --reads 0.9 --resilience 1
   gorums-quorums search a,c,e:10000/1000 b,d,f:5000/500 -f 1 --time-limit 10
 
-Exit code: 0 with an answer, 1 if there is none, 2 if the question is not understood.";
+Exit code: 0 on success, 1 if there is no result, 2 if the input is invalid.";
 
-/// The search for a system.
+/// Arguments of the `search` subcommand.
 #[derive(Debug, ClapArgs)]
-#[command(after_help = SEARCHED)]
+#[command(after_help = SEARCH_HELP)]
 pub(crate) struct Search {
-    /// The nodes, and what they can do: names, or as for --node
+    /// The nodes, as names or in the format of --node
     #[arg(value_name = "NODE", required = true)]
     pub(crate) nodes: Vec<NodeSpec>,
 
-    /// So many failures, whichever the nodes are, have to leave a read quorum and a write quorum
+    /// Require a read quorum and a write quorum to survive any N node failures
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub(crate) resilience: usize,
 
-    /// So many seconds may the search take. If they are over, the answer is the best system so far
+    /// Stop after this many seconds and report the best system found so far
     #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = seconds, allow_negative_numbers = true)]
     pub(crate) time_limit: Duration,
 
     #[command(flatten)]
-    pub(crate) asked: Asked,
+    pub(crate) common: CommonArgs,
 }
 
-/// What is asked of a system.
+/// Options shared by both subcommands.
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Asked {
-    /// Which fraction of the commands are reads: 0.75. Or several fractions with their weights: 0.1=1,0.75=1
+pub(crate) struct CommonArgs {
+    /// The fraction of commands that are reads (0.75), or several fractions with weights
+    /// (0.1=1,0.75=1)
     #[arg(
         long,
         visible_alias = "read-fraction",
@@ -114,32 +114,34 @@ pub(crate) struct Asked {
     )]
     pub(crate) reads: ReadFractions,
 
-    /// What is to be as small as possible
+    /// The metric to minimize
     #[arg(long, value_enum, value_name = "METRIC", default_value_t = Optimize::Load)]
     pub(crate) optimize: Optimize,
 
-    /// The most that the load may be, in seconds per command; 1/1500 for a capacity of 1500 commands per second
+    /// Maximum load in seconds per command; use 1/1500 to require a capacity of 1500 commands per
+    /// second
     #[arg(long, value_name = "LOAD", value_parser = ratio, allow_negative_numbers = true)]
     pub(crate) max_load: Option<f64>,
 
-    /// The most that the latency may be, in seconds
+    /// Maximum latency in seconds
     #[arg(long, value_name = "SECONDS", value_parser = ratio, allow_negative_numbers = true)]
     pub(crate) max_latency: Option<f64>,
 
-    /// The most that the network load may be, in nodes per command
+    /// Maximum network load in nodes per command
     #[arg(long, value_name = "NODES", value_parser = ratio, allow_negative_numbers = true)]
     pub(crate) max_network: Option<f64>,
 
-    /// Ask sets of nodes that include a quorum even without any N of them
+    /// Contact enough nodes that a quorum remains if any N of them fail
     #[arg(short, long, value_name = "N", default_value_t = 0)]
     pub(crate) failures: usize,
 
-    /// What some nodes can do: a:1000 (commands per second), a:10000/1000 (reads and writes), a@0.003 (answers after so many
-    /// seconds), or all: a,b:10000/1000@0.003. Later ones add to earlier ones
+    /// Set the capacity and latency of nodes: a:1000 (commands per second), a:10000/1000
+    /// (reads/writes per second), a@0.003 (latency in seconds), or combined: a,b:10000/1000@0.003.
+    /// Repeat the option to set further values
     #[arg(long = "node", value_name = "NAMES[:CAPACITY][@LATENCY]")]
     pub(crate) specs: Vec<NodeSpec>,
 
-    /// What the other nodes can do, in commands per second; or reads and writes: 10000/1000
+    /// Default node capacity in commands per second, or in reads/writes per second: 10000/1000
     #[arg(
         long,
         value_name = "CAPACITY",
@@ -148,7 +150,7 @@ pub(crate) struct Asked {
     )]
     pub(crate) capacity: Capacities,
 
-    /// After how many seconds the other nodes answer
+    /// Default node latency in seconds
     #[arg(
         long,
         value_name = "SECONDS",
@@ -157,28 +159,29 @@ pub(crate) struct Asked {
     )]
     pub(crate) latency: f64,
 
-    /// The most quorums of each kind to look at, fewer if they have many nodes. The output tells if there are more. The
-    /// default is 10000, and 1000 for each system in a search
+    /// Maximum number of read quorums and of write quorums to enumerate; lowered automatically for
+    /// large systems. The output says if quorums were left out. Defaults to 10000, or 1000 per
+    /// system in a search
     #[arg(long, value_name = "N", value_parser = limit)]
     pub(crate) limit: Option<usize>,
 
-    /// Print JSON
+    /// Print the report as JSON
     #[arg(long)]
     pub(crate) json: bool,
 
-    /// Draw the load against the read fraction
+    /// Write an SVG plot of the load against the read fraction
     #[arg(long, value_name = "FILE")]
     pub(crate) svg: Option<PathBuf>,
 }
 
-/// What is to be as small as possible.
+/// The metric to minimize.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum Optimize {
-    /// For how many seconds a command keeps the busiest node busy
+    /// Seconds that the busiest node spends per command
     Load,
-    /// After how many seconds a quorum has answered
+    /// Seconds until a quorum has replied
     Latency,
-    /// How many nodes a command is sent to
+    /// Number of nodes contacted per command
     Network,
 }
 
@@ -192,35 +195,39 @@ impl From<Optimize> for Metric {
     }
 }
 
-/// Reads a number, or one that is divided by another one.
+/// Parses a number or a fraction such as `1/1500`.
 fn ratio(text: &str) -> Result<f64, String> {
     let number = |text: &str| {
         let number = text.trim().parse::<f64>();
-        number.map_err(|_| format!("`{text}` is no number: write 0.001 or 1/1000"))
+        number.map_err(|_| format!("`{text}` is not a number: write 0.001 or 1/1000"))
     };
     let ratio = match text.split_once('/') {
         Some((numerator, denominator)) => number(numerator)? / number(denominator)?,
         None => number(text)?,
     };
-    match ratio.is_finite() && ratio >= 0.0 {
-        true => Ok(ratio),
-        false => Err("it has to be finite and not negative".into()),
+    if ratio.is_finite() && ratio >= 0.0 {
+        Ok(ratio)
+    } else {
+        Err("it must be finite and not negative".into())
     }
 }
 
 fn seconds(text: &str) -> Result<Duration, String> {
     let seconds = text.parse::<f64>().map_err(|error| error.to_string())?;
-    Duration::try_from_secs_f64(seconds).map_err(|_| "it has to be from 0 to 1e19 seconds".into())
+    Duration::try_from_secs_f64(seconds).map_err(|_| "it must be from 0 to 1e19 seconds".into())
 }
 
-/// So many quorums are enumerated at most, or the memory for them may not be there.
-const MOST: usize = 100_000;
+/// The maximum value of `--limit`, which bounds memory use.
+const MAX_LIMIT: usize = 100_000;
 
 fn limit(text: &str) -> Result<usize, String> {
-    let limit = text.parse().map_err(|_| format!("`{text}` is no number"))?;
-    match (1..=MOST).contains(&limit) {
-        true => Ok(limit),
-        false => Err(format!("it has to be from 1 to {MOST}")),
+    let limit = text
+        .parse()
+        .map_err(|_| format!("`{text}` is not a number"))?;
+    if (1..=MAX_LIMIT).contains(&limit) {
+        Ok(limit)
+    } else {
+        Err(format!("it must be from 1 to {MAX_LIMIT}"))
     }
 }
 

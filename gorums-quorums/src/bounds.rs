@@ -1,10 +1,10 @@
-//! Bounds of what a strategy may cost.
+//! Constraints on a strategy.
 
 use std::fmt;
 
 use crate::{Error, Metric, Rounded};
 
-/// The most that a strategy may cost. Nothing is bounded by default.
+/// Upper bounds on the metrics of a strategy. By default, there are none.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Bounds {
     load: Option<f64>,
@@ -13,20 +13,20 @@ pub struct Bounds {
 }
 
 impl Bounds {
-    /// The same with at most `most` of the metric, in its [unit](Metric::unit).
+    /// Limits `metric` to `max`, given in the metric's [unit](Metric::unit).
     ///
     /// # Errors
     ///
-    /// [`Error::Bound`] if `most` is negative, infinite or no number.
-    pub fn with(mut self, metric: Metric, most: f64) -> Result<Self, Error> {
-        if !most.is_finite() || most < 0.0 {
-            return Err(Error::Bound { metric, most });
+    /// Returns [`Error::Bound`] if `max` is negative, infinite or NaN.
+    pub fn with(mut self, metric: Metric, max: f64) -> Result<Self, Error> {
+        if !max.is_finite() || max < 0.0 {
+            return Err(Error::Bound { metric, most: max });
         }
-        self.set(metric, most);
+        self.set(metric, max);
         Ok(self)
     }
 
-    /// The most of the metric that is allowed, if it is bounded.
+    /// Returns the upper bound on `metric`, if there is one.
     pub fn most(&self, metric: Metric) -> Option<f64> {
         match metric {
             Metric::Load => self.load,
@@ -35,26 +35,27 @@ impl Bounds {
         }
     }
 
-    /// Sets a bound that needs no check.
-    pub(crate) fn set(&mut self, metric: Metric, most: f64) {
+    /// Sets a bound without validating it.
+    pub(crate) fn set(&mut self, metric: Metric, max: f64) {
         let bound = match metric {
             Metric::Load => &mut self.load,
             Metric::Latency => &mut self.latency,
             Metric::Network => &mut self.network,
         };
-        *bound = Some(most);
+        *bound = Some(max);
     }
 }
 
-/// `a load of at most 0.5 s per command and a latency of at most 4 s`, or nothing.
+/// Formats the bounds as in `a load of at most 0.5 s per command and a latency of at most 4 s`. The
+/// text is empty if there are no bounds.
 impl fmt::Display for Bounds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bounded = Metric::ALL.map(|metric| (metric, self.most(metric)));
         let mut and = "";
-        for (metric, most) in bounded {
-            if let Some(most) = most {
-                let most = Rounded(most);
-                write!(f, "{and}a {metric} of at most {most} {}", metric.unit())?;
+        for (metric, max) in bounded {
+            if let Some(max) = max {
+                let max = Rounded(max);
+                write!(f, "{and}a {metric} of at most {max} {}", metric.unit())?;
                 and = " and ";
             }
         }
@@ -67,10 +68,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bounds_that_bound_nothing_or_everything_are_refused() {
-        for most in [f64::NAN, f64::INFINITY, -1.0] {
-            let error = Bounds::default().with(Metric::Latency, most);
-            assert!(matches!(error, Err(Error::Bound { .. })), "{most}");
+    fn negative_and_non_finite_bounds_are_rejected() {
+        for max in [f64::NAN, f64::INFINITY, -1.0] {
+            let error = Bounds::default().with(Metric::Latency, max);
+            assert!(matches!(error, Err(Error::Bound { .. })), "{max}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The sets of nodes among which a strategy chooses.
+//! The candidate node sets for a strategy.
 
 use std::collections::HashSet;
 use std::fmt::Display;
@@ -8,24 +8,24 @@ use gorums_quorum::NodeSet;
 use crate::resilient::resilient;
 use crate::{Error, Kind, System};
 
-/// A set of nodes that may be asked.
+/// A set of nodes that a strategy can contact.
 #[derive(Clone, Debug)]
 pub(crate) struct Candidate {
     pub(crate) set: NodeSet,
-    /// After how many seconds a quorum has answered.
+    /// Seconds until a quorum within the set has replied.
     pub(crate) latency: f64,
 }
 
-/// Sets of nodes that may be asked.
+/// The candidates for reads or for writes.
 #[derive(Clone, Debug)]
 pub(crate) struct Candidates {
     pub(crate) of: Vec<Candidate>,
-    /// Whether no other set could make a better strategy.
+    /// Whether the list contains every set that an optimal strategy could need.
     pub(crate) is_complete: bool,
 }
 
-/// The sets that survive the failure of any `f` of their nodes. If latencies matter, also those with some nodes more, which
-/// answer before.
+/// Returns the minimal sets that still contain a quorum after any `f` of their nodes fail. If
+/// `latencies_matter`, larger sets with a lower latency are included too.
 pub(crate) fn candidates<N: Ord + Clone + Display>(
     system: &System<N>,
     kind: Kind,
@@ -37,7 +37,7 @@ pub(crate) fn candidates<N: Ord + Clone + Display>(
     }
     let (sets, is_complete) = match f {
         0 => (system.minimal(kind).to_vec(), system.is_complete(kind)),
-        f => surviving(system, kind, f)?,
+        f => resilient_sets(system, kind, f)?,
     };
     let mut candidates = Candidates {
         of: with_latencies(system, kind, sets),
@@ -49,7 +49,7 @@ pub(crate) fn candidates<N: Ord + Clone + Display>(
     Ok(candidates)
 }
 
-fn surviving<N: Ord + Clone + Display>(
+fn resilient_sets<N: Ord + Clone + Display>(
     system: &System<N>,
     kind: Kind,
     f: usize,
@@ -63,13 +63,15 @@ fn surviving<N: Ord + Clone + Display>(
         });
     }
     let blocking = system.blocking(kind);
-    let (sets, is_complete) = match blocking.is_complete {
-        true => resilient(&blocking.sets, system.nodes().len(), f, system.limit()),
-        false => (Vec::new(), false),
+    let (sets, is_complete) = if blocking.is_complete {
+        resilient(&blocking.sets, system.nodes().len(), f, system.limit())
+    } else {
+        (Vec::new(), false)
     };
-    match sets.is_empty() {
-        false => Ok((sets, is_complete)),
-        true => Err(Error::TooLarge { kind, f }),
+    if sets.is_empty() {
+        Err(Error::TooLarge { kind, f })
+    } else {
+        Ok((sets, is_complete))
     }
 }
 
@@ -85,8 +87,8 @@ fn with_latencies<N: Ord + Clone + Display>(
     sets.into_iter().filter_map(candidate).collect()
 }
 
-/// Adds sets with the nodes of a quorum that answers before the others do. What is not needed to survive failures may still
-/// be what answers first.
+/// Adds the union of each candidate with each faster quorum. Nodes that add no resilience can still
+/// reduce latency.
 fn add_faster<N: Ord + Clone + Display>(
     candidates: &mut Candidates,
     system: &System<N>,

@@ -1,49 +1,49 @@
-//! What the nodes can do, as the command line says.
+//! Node capacities and latencies from the command line.
 
 use std::collections::BTreeMap;
 
 use gorums_quorums::Node;
 
-use crate::args::Asked;
-use crate::failure::Failure;
+use crate::args::CommonArgs;
+use crate::failure::CliError;
 use crate::node_spec::NodeSpec;
 
-/// What the nodes can do.
+/// The capacity and latency of each node.
 #[derive(Debug)]
 pub(crate) struct Capabilities {
     named: BTreeMap<String, Node>,
-    others: Node,
+    default: Node,
 }
 
 impl Capabilities {
-    /// The capabilities that `specs` give to nodes. Those of the options add to them.
-    pub(crate) fn new(specs: &[NodeSpec], asked: &Asked) -> Result<Self, Failure> {
-        let others = Node::with_capacities(asked.capacity.reads, asked.capacity.writes)
-            .and_then(|node| node.with_latency(asked.latency))
-            .map_err(Failure::Input)?;
+    /// Applies `specs`, then the `--node` options, on top of the defaults.
+    pub(crate) fn new(specs: &[NodeSpec], common: &CommonArgs) -> Result<Self, CliError> {
+        let default = Node::with_capacities(common.capacity.reads, common.capacity.writes)
+            .and_then(|node| node.with_latency(common.latency))
+            .map_err(CliError::Input)?;
         let mut named = BTreeMap::new();
-        for spec in specs.iter().chain(&asked.specs) {
+        for spec in specs.iter().chain(&common.specs) {
             for name in &spec.names {
-                let node = named.entry(name.clone()).or_insert(others);
-                *node = described(*node, spec).map_err(|error| Failure::Node {
+                let node = named.entry(name.clone()).or_insert(default);
+                *node = apply_spec(*node, spec).map_err(|error| CliError::Node {
                     node: name.clone(),
                     error,
                 })?;
             }
         }
-        Ok(Self { named, others })
+        Ok(Self { named, default })
     }
 
-    /// What a node can do.
+    /// Returns the capacity and latency of the named node.
     pub(crate) fn of(&self, name: &String) -> Node {
-        self.named.get(name).copied().unwrap_or(self.others)
+        self.named.get(name).copied().unwrap_or(self.default)
     }
 
-    /// Checks that only `nodes` were described.
-    pub(crate) fn check(&self, nodes: &[String]) -> Result<(), Failure> {
+    /// Checks that every node named on the command line is in `nodes`.
+    pub(crate) fn check(&self, nodes: &[String]) -> Result<(), CliError> {
         match self.named.keys().find(|name| !nodes.contains(name)) {
             None => Ok(()),
-            Some(node) => Err(Failure::UnknownNode {
+            Some(node) => Err(CliError::UnknownNode {
                 node: node.clone(),
                 nodes: nodes.to_vec(),
             }),
@@ -51,7 +51,7 @@ impl Capabilities {
     }
 }
 
-fn described(node: Node, spec: &NodeSpec) -> Result<Node, gorums_quorums::Error> {
+fn apply_spec(node: Node, spec: &NodeSpec) -> Result<Node, gorums_quorums::Error> {
     let latency = spec.latency.unwrap_or(node.latency());
     let node = match spec.capacities {
         Some(capacities) => Node::with_capacities(capacities.reads, capacities.writes)?,

@@ -1,160 +1,158 @@
-//! Why there is no answer.
+//! Analysis errors.
 
 use std::fmt;
 
 use crate::{Bounds, Kind, Metric, Rounded};
 
-/// Why there is no answer.
+/// An error from validating input, optimizing a strategy or searching for a system.
 #[derive(Clone, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A node that can do nothing, or anything.
-    #[error(
-        "a {kind} capacity of {value}: give a number of commands per second from {least:e} to {most:e}"
-    )]
+    /// A node's capacity is out of range.
+    #[error("invalid {kind} capacity {value}: expected {least:e} to {most:e} commands per second")]
     Capacity {
-        /// Of reads or of writes.
+        /// Whether it is the read or the write capacity.
         kind: Kind,
-        /// What was given, in commands per second.
+        /// The invalid value, in commands per second.
         value: f64,
-        /// The least that is allowed.
+        /// The minimum allowed value.
         least: f64,
-        /// The most that is allowed.
+        /// The maximum allowed value.
         most: f64,
     },
-    /// A latency that no node has.
-    #[error("a latency of {value}: give a number of seconds from 0 to {most:e}")]
+    /// A node's latency is out of range.
+    #[error("invalid latency {value}: expected 0 to {most:e} seconds")]
     Latency {
-        /// What was given, in seconds.
+        /// The invalid value, in seconds.
         value: f64,
-        /// The most that is allowed.
+        /// The maximum allowed value.
         most: f64,
     },
-    /// A part of more than a whole, or of less than nothing.
-    #[error("a read fraction of {value}: it has to be from 0 (only writes) to 1 (only reads)")]
+    /// A read fraction is not between 0 and 1.
+    #[error("invalid read fraction {value}: expected 0 (only writes) to 1 (only reads)")]
     Fraction {
-        /// What was given.
+        /// The invalid value.
         value: f64,
     },
-    /// A distribution that makes the linear program too large.
-    #[error("there are more than {most} read fractions; give fewer, with greater weights")]
+    /// There are too many read fractions for the linear program.
+    #[error("more than {most} read fractions; merge some of them and add up their weights")]
     TooManyFractions {
-        /// So many there may be.
+        /// The maximum number of fractions.
         most: usize,
     },
-    /// A weight with which nothing can be weighted.
-    #[error("a weight of {value}: weights have to be finite and not negative")]
+    /// A weight is negative or not finite.
+    #[error("invalid weight {value}: it must be finite and not negative")]
     Weight {
-        /// What was given.
+        /// The invalid value.
         value: f64,
     },
-    /// Nothing has a weight.
-    #[error("no {of} has a weight: give at least one a weight of more than 0")]
+    /// No weight is positive.
+    #[error("at least one {of} must have a weight greater than 0")]
     NoWeight {
-        /// What is weighted.
+        /// The kind of item that is weighted, such as "read fraction".
         of: &'static str,
     },
-    /// A text that is no distribution of read fractions.
+    /// Read fractions could not be parsed.
     #[error(
-        "`{text}` is no read fraction: give one as 0.75, or several with their weights as 0.1=1,0.75=1"
+        "invalid read fraction `{text}`: expected a number such as 0.75, or weighted fractions \
+         such as 0.1=1,0.75=1"
     )]
     Fractions {
-        /// The part of the text that cannot be read.
+        /// The part of the input that could not be parsed.
         text: String,
     },
-    /// A bound that bounds nothing, or everything.
-    #[error("a bound of {most} for the {metric}: it has to be finite and not negative")]
+    /// A bound is negative or not finite.
+    #[error("invalid {metric} bound {most}: it must be finite and not negative")]
     Bound {
-        /// What is bounded.
+        /// The bounded metric.
         metric: Metric,
-        /// What was given.
+        /// The invalid bound.
         most: f64,
     },
-    /// A strategy that uses a set of nodes which is no quorum.
-    #[error("{{{}}} is no {kind} quorum", nodes.join(", "))]
+    /// A strategy uses a set of nodes that is not a quorum.
+    #[error("{{{}}} is not a {kind} quorum", nodes.join(", "))]
     NoQuorum {
-        /// What it is used for.
+        /// Whether the set is used for reads or writes.
         kind: Kind,
-        /// The set's nodes, as text.
+        /// The names of the nodes in the set.
         nodes: Vec<String>,
     },
-    /// No strategy keeps within the bounds.
+    /// No strategy satisfies the bounds.
     #[error(
-        "no strategy has {}: the least {metric} is {} {}{}",
+        "no strategy has {}: the minimum {metric} is {} {}{}",
         bound(*metric, *most),
         Rounded(*least),
         metric.unit(),
-        among(given)
+        conflicting_bounds(given)
     )]
     Unattainable {
-        /// What cannot be kept within its bound.
+        /// The metric whose bound cannot be satisfied.
         metric: Metric,
         /// The bound.
         most: f64,
-        /// The least that can be reached.
+        /// The lowest achievable value.
         least: f64,
-        /// The other bounds that it is in conflict with; none if it cannot be kept at all.
+        /// The other bounds that conflict with this one. Empty if the bound cannot be satisfied
+        /// even on its own.
         given: Bounds,
     },
-    /// So many failures leave no quorum.
+    /// The system does not tolerate the requested number of failures.
     #[error(
         "no {kind} quorum survives the failure of any {f} of its nodes: {kind}s survive {resilience}"
     )]
     NotResilient {
         /// The kind of quorums.
         kind: Kind,
-        /// How many failures were asked for.
+        /// The requested number of failures.
         f: usize,
-        /// How many the system survives.
+        /// The number of failures that the system tolerates.
         resilience: usize,
     },
-    /// Too many sets to find the f-resilient quorums.
+    /// There are too many sets to enumerate the `f`-resilient quorums.
     #[error(
-        "there are too many sets of nodes to find the {kind} quorums that survive the failure of any {f} of their nodes; \
-         try a greater limit, or fewer failures"
+        "too many sets of nodes to find the {kind} quorums that survive the failure of any {f} of \
+         their nodes; try a higher limit or fewer failures"
     )]
     TooLarge {
         /// The kind of quorums.
         kind: Kind,
-        /// How many failures were asked for.
+        /// The requested number of failures.
         f: usize,
     },
-    /// A system without quorums.
+    /// The system has no quorums.
     #[error("no {kind} quorum can form")]
     Empty {
         /// The kind of quorums.
         kind: Kind,
     },
-    /// A search without nodes.
-    #[error("there are no nodes: name those that quorums are made of")]
+    /// A search was given no nodes.
+    #[error("no nodes were given: specify the nodes to build quorums from")]
     NoNodes,
-    /// A search that found nothing.
+    /// A search found no system that satisfies the requirements.
     #[error("{}", no_system(*systems, *is_complete, closest.as_deref()))]
     NoSystem {
-        /// How many systems were looked at.
+        /// The number of systems examined.
         systems: u64,
-        /// Whether these are all, and all their quorums were looked at.
+        /// Whether the search examined all systems and all their quorums.
         is_complete: bool,
-        /// Why the first that was resilient enough is not an answer.
+        /// The error for the first system that was resilient enough.
         closest: Option<Box<Error>>,
     },
-    /// The linear program took too long.
+    /// The solver timed out.
     #[error("the best strategy was not found within {seconds} s; use a smaller limit")]
     TooSlow {
-        /// How long it may take.
+        /// The time limit in seconds.
         seconds: u64,
     },
-    /// The linear program was not solved.
-    #[error(
-        "the best strategy was not found: {message}; use capacities and latencies that differ less"
-    )]
+    /// The solver failed, usually for numerical reasons.
+    #[error("the solver failed: {message}; use capacities and latencies of more similar magnitude")]
     Solver {
-        /// What the solver said.
+        /// The solver's error message.
         message: String,
     },
 }
 
-/// The text, which a `main` that returns the error prints.
+/// Same as `Display`, so that returning the error from `main` prints a readable message.
 impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -167,7 +165,7 @@ fn bound(metric: Metric, most: f64) -> String {
     bounds.to_string()
 }
 
-fn among(given: &Bounds) -> String {
+fn conflicting_bounds(given: &Bounds) -> String {
     match given {
         given if *given == Bounds::default() => String::new(),
         given => format!(" with {given}"),
@@ -175,15 +173,17 @@ fn among(given: &Bounds) -> String {
 }
 
 fn no_system(systems: u64, is_complete: bool, closest: Option<&Error>) -> String {
-    let reach = match is_complete {
-        true => format!("none of all {systems} systems is an answer"),
-        false => format!(
-            "none of the {systems} systems that were looked at is an answer; more time or a greater limit may help"
-        ),
+    let summary = if is_complete {
+        format!("none of the {systems} possible systems meets the requirements")
+    } else {
+        format!(
+            "none of the {systems} examined systems meets the requirements; more time or a higher \
+             limit may help"
+        )
     };
     match closest {
-        Some(error) => format!("{reach}; of the first that is resilient enough, {error}"),
-        None => format!("{reach}; none of them is resilient enough"),
+        Some(error) => format!("{summary}; for the first one that is resilient enough, {error}"),
+        None => format!("{summary}; none of them is resilient enough"),
     }
 }
 
@@ -192,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_main_that_returns_an_error_prints_its_text() {
+    fn debug_output_equals_display() {
         let error = Error::TooSlow { seconds: 7 };
         assert_eq!(format!("{error:?}"), error.to_string());
     }

@@ -1,43 +1,43 @@
-//! Expressions on the command line.
+//! Parsing of quorum expressions from the command line.
 
 use gorums_quorum::Quorums;
 
-use crate::failure::Failure;
+use crate::failure::CliError;
 
-/// So long may an expression be. Longer ones take long.
-const LONGEST: usize = 10_000;
+/// The maximum length of an expression, which bounds the analysis time.
+const MAX_EXPRESSION_CHARS: usize = 10_000;
 
-/// So much of an expression is shown before and after an error, in characters.
-const AROUND: usize = 35;
+/// The number of characters shown on each side of an error.
+const CONTEXT_CHARS: usize = 35;
 
-/// Parses an expression; `of` tells what it is of.
-pub(crate) fn parse(of: &'static str, text: &str) -> Result<Quorums<String>, Failure> {
+/// Parses an expression. `of` is "reads" or "writes", for error messages.
+pub(crate) fn parse(of: &'static str, text: &str) -> Result<Quorums<String>, CliError> {
     let characters = text.chars().count();
-    if characters > LONGEST {
-        return Err(Failure::Long {
+    if characters > MAX_EXPRESSION_CHARS {
+        return Err(CliError::TooLong {
             of,
             characters,
-            most: LONGEST,
+            max: MAX_EXPRESSION_CHARS,
         });
     }
-    text.parse().map_err(|error| Failure::Expression {
+    text.parse().map_err(|error| CliError::Expression {
         of,
         text: text.into(),
         error,
     })
 }
 
-/// The text around the column, and a caret below it.
-pub(crate) fn pointed_at(text: &str, column: usize) -> String {
+/// Returns the text around `column` with a caret below it.
+pub(crate) fn snippet_with_caret(text: &str, column: usize) -> String {
     let at = column.saturating_sub(1);
-    let from = at.saturating_sub(AROUND);
-    let shown = text.chars().skip(from).take(2 * AROUND);
-    // What moves the cursor would move the caret away from the column.
+    let from = at.saturating_sub(CONTEXT_CHARS);
+    let shown = text.chars().skip(from).take(2 * CONTEXT_CHARS);
+    // Control characters would misalign the caret.
     let shown = shown.map(|char| if char.is_control() { ' ' } else { char });
     let shown: String = shown.collect();
     let before = if from > 0 { "..." } else { "" };
-    let is_cut = text.chars().nth(from + 2 * AROUND).is_some();
-    let after = if is_cut { "..." } else { "" };
+    let is_truncated = text.chars().nth(from + 2 * CONTEXT_CHARS).is_some();
+    let after = if is_truncated { "..." } else { "" };
     let indent = " ".repeat(before.len() + at - from);
     format!("  {before}{shown}{after}\n  {indent}^")
 }
@@ -48,15 +48,15 @@ mod tests {
 
     #[test]
     fn the_caret_is_below_the_column() {
-        assert_eq!(pointed_at("a & & b", 5), "  a & & b\n      ^");
-        assert_eq!(pointed_at("a &", 4), "  a &\n     ^");
-        assert_eq!(pointed_at("ä\t& )", 5), "  ä & )\n      ^");
+        assert_eq!(snippet_with_caret("a & & b", 5), "  a & & b\n      ^");
+        assert_eq!(snippet_with_caret("a &", 4), "  a &\n     ^");
+        assert_eq!(snippet_with_caret("ä\t& )", 5), "  ä & )\n      ^");
     }
 
     #[test]
-    fn of_a_long_text_a_part_is_shown() {
+    fn long_expressions_are_truncated_around_the_error() {
         let text = "a & ".repeat(100) + "& b" + &" & c".repeat(100);
-        let shown = pointed_at(&text, 401);
+        let shown = snippet_with_caret(&text, 401);
         let lines: Vec<&str> = shown.lines().collect();
         assert!(lines[0].starts_with("  ...") && lines[0].ends_with("..."));
         assert_eq!(lines[0].chars().nth(lines[1].len() - 1), Some('&'));

@@ -1,4 +1,4 @@
-//! Why there is nothing to print.
+//! Errors and exit codes of the command-line tool.
 
 use std::process::ExitCode;
 
@@ -6,58 +6,57 @@ use gorums_quorum::{ParseError, QuorumError};
 
 use crate::expression;
 
-/// Why there is nothing to print.
+/// An error that ends the program.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Failure {
-    /// A text that is no quorum system.
-    #[error("the {of} are no quorum system: {}\n{}", error.message(), expression::pointed_at(text, error.column()))]
+pub(crate) enum CliError {
+    #[error("invalid expression for {of}: {}\n{}", error.message(), expression::snippet_with_caret(text, error.column()))]
     Expression {
         of: &'static str,
         text: String,
         error: ParseError,
     },
-    #[error("the expression of the {of} has {characters} characters; at most {most} are read")]
-    Long {
+    #[error("the expression for {of} has {characters} characters; the maximum is {max}")]
+    TooLong {
         of: &'static str,
         characters: usize,
-        most: usize,
+        max: usize,
     },
-    /// Reads and writes that do not meet.
     #[error(
-        "reads and writes do not fit together: {0}\nwithout --writes, the writes are the dual of the reads and meet them"
+        "read and write quorums do not intersect: {0}\nomit --writes to use the dual of the read \
+         quorums, which always intersects them"
     )]
-    Apart(QuorumError),
-    /// It is not known whether reads and writes meet.
+    Disjoint(QuorumError),
     #[error(
-        "it takes too long to find out whether all reads and writes meet; give one of them only, and the other is its dual"
+        "checking that all read and write quorums intersect takes too long; specify only one of \
+         them to use its dual for the other"
     )]
     Undecided,
-    #[error("there is no node {node}: the nodes are {}", nodes.join(", "))]
+    #[error("unknown node {node}: the nodes are {}", nodes.join(", "))]
     UnknownNode { node: String, nodes: Vec<String> },
     #[error("node {node}: {error}")]
     Node {
         node: String,
         error: gorums_quorums::Error,
     },
-    /// What was given cannot be.
+    /// An input value is invalid.
     #[error("{0}")]
     Input(gorums_quorums::Error),
-    /// There is no answer.
+    /// The input is valid, but the analysis found no result.
     #[error("{0}")]
-    Answer(gorums_quorums::Error),
-    #[error("the plot was not written: {0}")]
+    Analysis(gorums_quorums::Error),
+    #[error("failed to write the plot: {0}")]
     Plot(String),
-    #[error("the report was not printed: {0}")]
+    #[error("failed to print the report: {0}")]
     Output(std::io::Error),
-    #[error("the report is no JSON: {0}")]
+    #[error("failed to encode the report as JSON: {0}")]
     Json(serde_json::Error),
 }
 
-impl Failure {
-    /// 2 if the question is not understood, as for other errors of usage, and 1 if there is no answer.
+impl CliError {
+    /// Returns 2 for invalid input, as clap does for usage errors, and 1 otherwise.
     pub(crate) fn code(&self) -> ExitCode {
         ExitCode::from(match self {
-            Self::Answer(_) | Self::Plot(_) | Self::Output(_) | Self::Json(_) => 1,
+            Self::Analysis(_) | Self::Plot(_) | Self::Output(_) | Self::Json(_) => 1,
             _ => 2,
         })
     }

@@ -1,4 +1,4 @@
-//! The quorums of one kind.
+//! The read or write quorums of a system.
 
 use std::fmt::Display;
 
@@ -6,48 +6,48 @@ use gorums_quorum::{NodeSet, QuorumSystem, Quorums, Universe};
 
 use crate::sets::{Sets, enumerate};
 
-/// The quorums of one kind, over the nodes of both kinds.
+/// The read or write quorums, with positions in the combined universe of both.
 #[derive(Clone, Debug)]
 pub(crate) struct Family<N: Display> {
     rule: Quorums<N>,
-    /// The rule's position of each node; nothing if it is the same.
-    own: Option<Vec<Option<usize>>>,
-    /// The quorums that include no smaller one.
+    /// Maps combined positions to those of `rule`. `None` if the universes are equal.
+    positions: Option<Vec<Option<usize>>>,
+    /// The minimal quorums.
     pub(crate) minimal: Sets,
 }
 
 impl<N: Ord + Clone + Display> Family<N> {
-    /// Enumerates the quorums, of which it takes at most `limit`.
+    /// Enumerates up to `limit` minimal quorums.
     pub(crate) fn new(rule: &Quorums<N>, universe: &Universe<N>, limit: usize) -> Self {
-        let own = (**rule.universe() != **universe).then(|| {
+        let positions = (**rule.universe() != **universe).then(|| {
             let nodes = universe.iter();
             nodes.map(|node| rule.universe().position(node)).collect()
         });
         Self {
             rule: rule.clone(),
-            own,
+            positions,
             minimal: enumerate(rule, universe, limit),
         }
     }
 
-    /// Whether the nodes include a quorum.
+    /// Returns whether `nodes` contain a quorum.
     pub(crate) fn is_quorum(&self, nodes: &NodeSet) -> bool {
-        match &self.own {
+        match &self.positions {
             None => self.rule.is_quorum(nodes),
-            Some(own) => {
-                let own = nodes.iter().filter_map(|at| *own.get(at)?);
-                self.rule.is_quorum(&own.collect())
+            Some(positions) => {
+                let positions = nodes.iter().filter_map(|at| *positions.get(at)?);
+                self.rule.is_quorum(&positions.collect())
             }
         }
     }
 
-    /// How many nodes the smallest quorum has, or, if that is not certain, one that is small.
+    /// Returns the size of the smallest quorum, or an upper bound if the enumeration is incomplete.
     pub(crate) fn smallest(&self) -> usize {
         smallest(&self.rule, &self.minimal)
     }
 }
 
-/// The size of a smallest quorum of `rule`, some of which are in `minimal`.
+/// Returns the size of the smallest known quorum of `rule`. `minimal` may be incomplete.
 pub(crate) fn smallest<N: Ord>(rule: &Quorums<N>, minimal: &Sets) -> usize {
     let picked = rule.pick(|_| Some(0)).map(|quorum| quorum.len());
     let sizes = minimal.sets.iter().map(NodeSet::len);

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// What a quorum is for.
+/// The operation that a quorum is used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Kind {
     /// Reads, or phase 1 of consensus.
@@ -11,7 +11,7 @@ pub enum Kind {
     Write,
 }
 
-/// `read` or `write`.
+/// Formats the kind as `read` or `write`.
 impl fmt::Display for Kind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {

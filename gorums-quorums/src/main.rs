@@ -1,4 +1,4 @@
-//! Analyses quorum systems, and searches for the best one: see `gorums-quorums --help`.
+//! A command-line tool that analyses quorum systems. See `gorums-quorums --help`.
 
 mod analyze;
 mod args;
@@ -15,7 +15,7 @@ use std::process::ExitCode;
 use clap::Parser;
 
 use crate::args::{Args, Command};
-use crate::failure::Failure;
+use crate::failure::CliError;
 
 fn main() -> ExitCode {
     let outcome = match Args::parse().command {
@@ -25,18 +25,18 @@ fn main() -> ExitCode {
     match outcome.and_then(|text| print(&text)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            // There is nobody to tell if this fails, too.
+            // If stderr fails too, the error cannot be reported.
             let _ = writeln!(std::io::stderr(), "error: {failure}");
             failure.code()
         }
     }
 }
 
-fn print(text: &str) -> Result<(), Failure> {
+fn print(text: &str) -> Result<(), CliError> {
     let mut out = std::io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-        // Whoever reads it has seen enough.
+        // The reader closed the pipe early, as `head` does.
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
-        outcome => outcome.map_err(Failure::Output),
+        outcome => outcome.map_err(CliError::Output),
     }
 }

@@ -1,15 +1,15 @@
-//! What strategies are compared by.
+//! Metrics for comparing strategies.
 
 use std::fmt;
 
-/// What strategies are compared by. Less is better.
+/// A metric for comparing strategies. Lower is better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Metric {
-    /// For how many seconds a command keeps the busiest node busy. Its inverse is the capacity.
+    /// The seconds that the busiest node spends per command. Its inverse is the capacity.
     Load,
-    /// How many seconds pass until a quorum has answered, on average.
+    /// The mean time in seconds until a quorum has replied.
     Latency,
-    /// How many nodes a command is sent to, on average.
+    /// The mean number of nodes contacted per command.
     Network,
 }
 
@@ -17,7 +17,7 @@ impl Metric {
     /// All metrics, in the order in which ties are broken.
     pub const ALL: [Self; 3] = [Self::Load, Self::Latency, Self::Network];
 
-    /// Its unit, as text.
+    /// Returns the name of the metric's unit.
     pub fn unit(self) -> &'static str {
         match self {
             Self::Load => "s per command",
@@ -27,7 +27,7 @@ impl Metric {
     }
 }
 
-/// `load`, `latency` or `network load`.
+/// Formats the metric as `load`, `latency` or `network load`.
 impl fmt::Display for Metric {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {

@@ -1,10 +1,10 @@
-//! What a node can do.
+//! The performance model of a node.
 
 use crate::{Error, Kind};
 
-/// What a node can do: its capacities and its latency.
+/// The read capacity, write capacity and latency of a node.
 ///
-/// By default it does one read or one write per second, and answers after one second.
+/// The default node serves one read or write per second and has a latency of one second.
 ///
 /// ```
 /// use gorums_quorums::Node;
@@ -20,35 +20,35 @@ pub struct Node {
     latency: f64,
 }
 
-/// The capacities that are allowed, so that loads neither overflow nor vanish.
-const CAPACITIES: std::ops::RangeInclusive<f64> = 1e-9..=1e15;
+/// The allowed capacities, chosen so that loads neither overflow nor underflow.
+const CAPACITY_RANGE: std::ops::RangeInclusive<f64> = 1e-9..=1e15;
 
-/// The greatest latency that is allowed, in seconds.
-const LONGEST: f64 = 1e9;
+const MAX_LATENCY_SECS: f64 = 1e9;
 
 impl Node {
-    /// A node that does `capacity` commands per second, whether reads or writes.
+    /// Creates a node that serves `capacity` reads or writes per second.
     ///
     /// # Errors
     ///
-    /// As for [`with_capacities`](Self::with_capacities).
+    /// See [`with_capacities`](Self::with_capacities).
     pub fn with_capacity(capacity: f64) -> Result<Self, Error> {
         Self::with_capacities(capacity, capacity)
     }
 
-    /// A node that does `reads` per second if it only reads, and `writes` per second if it only writes.
+    /// Creates a node that serves `reads` commands per second in a read-only workload and `writes`
+    /// in a write-only workload.
     ///
     /// # Errors
     ///
-    /// [`Error::Capacity`] if one is less than 1e-9 or more than 1e15, or no number.
+    /// Returns [`Error::Capacity`] if either value is below 1e-9, above 1e15 or NaN.
     pub fn with_capacities(reads: f64, writes: f64) -> Result<Self, Error> {
         for (kind, value) in [(Kind::Read, reads), (Kind::Write, writes)] {
-            if !CAPACITIES.contains(&value) {
+            if !CAPACITY_RANGE.contains(&value) {
                 return Err(Error::Capacity {
                     kind,
                     value,
-                    least: *CAPACITIES.start(),
-                    most: *CAPACITIES.end(),
+                    least: *CAPACITY_RANGE.start(),
+                    most: *CAPACITY_RANGE.end(),
                 });
             }
         }
@@ -59,16 +59,16 @@ impl Node {
         })
     }
 
-    /// The same node, which answers after so many seconds.
+    /// Sets the node's latency.
     ///
     /// # Errors
     ///
-    /// [`Error::Latency`] if it is negative, more than 1e9, or no number.
+    /// Returns [`Error::Latency`] if `seconds` is negative, above 1e9 or NaN.
     pub fn with_latency(self, seconds: f64) -> Result<Self, Error> {
-        if !(0.0..=LONGEST).contains(&seconds) {
+        if !(0.0..=MAX_LATENCY_SECS).contains(&seconds) {
             return Err(Error::Latency {
                 value: seconds,
-                most: LONGEST,
+                most: MAX_LATENCY_SECS,
             });
         }
         Ok(Self {
@@ -77,22 +77,23 @@ impl Node {
         })
     }
 
-    /// How many reads it does per second, if it only reads.
+    /// Returns the reads per second that the node serves in a read-only workload.
     pub fn read_capacity(&self) -> f64 {
         self.read_capacity
     }
 
-    /// How many writes it does per second, if it only writes.
+    /// Returns the writes per second that the node serves in a write-only workload.
     pub fn write_capacity(&self) -> f64 {
         self.write_capacity
     }
 
-    /// After how many seconds it answers.
+    /// Returns the latency in seconds.
     pub fn latency(&self) -> f64 {
         self.latency
     }
 
-    /// For how many seconds a command keeps it busy, if it gets these fractions of all reads and of all writes.
+    /// Returns the seconds spent per command if the node receives the fraction `reads` of all reads
+    /// and the fraction `writes` of all writes.
     pub(crate) fn load(&self, read_fraction: f64, reads: f64, writes: f64) -> f64 {
         read_fraction * reads / self.read_capacity
             + (1.0 - read_fraction) * writes / self.write_capacity
@@ -114,19 +115,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn capacities_that_are_no_positive_numbers_are_refused() {
+    fn out_of_range_capacities_are_rejected() {
         for value in [0.0, -1.0, f64::NAN, f64::INFINITY, 1e-300] {
             assert!(Node::with_capacity(value).is_err(), "{value}");
             assert!(Node::with_capacities(1.0, value).is_err(), "{value}");
         }
         let error = Node::with_capacities(1.0, -2.0).map_err(|error| error.to_string());
-        let expected =
-            "a write capacity of -2: give a number of commands per second from 1e-9 to 1e15";
+        let expected = "invalid write capacity -2: expected 1e-9 to 1e15 commands per second";
         assert_eq!(error, Err(expected.to_string()));
     }
 
     #[test]
-    fn latencies_that_are_negative_or_no_numbers_are_refused() {
+    fn out_of_range_latencies_are_rejected() {
         for value in [-1.0, f64::NAN, f64::INFINITY] {
             let error = Node::default().with_latency(value);
             assert!(matches!(error, Err(Error::Latency { .. })), "{value}");

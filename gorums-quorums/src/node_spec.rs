@@ -1,15 +1,15 @@
-//! Descriptions of nodes on the command line.
+//! The `NAMES[:CAPACITY][@LATENCY]` syntax for nodes.
 
 use std::str::FromStr;
 
-/// How many reads and writes a node does per second.
+/// A node's capacity in reads and writes per second.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Capacities {
     pub(crate) reads: f64,
     pub(crate) writes: f64,
 }
 
-/// Reads `1000`, or `10000/1000` for reads and writes.
+/// Parses `1000`, or `10000/1000` for separate read and write capacities.
 impl FromStr for Capacities {
     type Err = String;
 
@@ -22,7 +22,7 @@ impl FromStr for Capacities {
     }
 }
 
-/// Nodes, and the capacities and the latency that the command line gives them.
+/// Node names with an optional capacity and latency.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct NodeSpec {
     pub(crate) names: Vec<String>,
@@ -31,10 +31,10 @@ pub(crate) struct NodeSpec {
     pub(crate) latency: Option<f64>,
 }
 
-/// What expressions are made of, besides names.
-const SPECIAL: &str = "()[],:&|*+/";
+/// Characters that have a meaning in expressions and cannot be part of a name.
+const DELIMITERS: &str = "()[],:&|*+/";
 
-/// Reads `a`, `a:1000`, `a:10000/1000`, `a@0.003`, or more of it: `a,b:10000/1000@0.003`.
+/// Parses `a`, `a:1000`, `a:10000/1000`, `a@0.003`, or a combination: `a,b:10000/1000@0.003`.
 impl FromStr for NodeSpec {
     type Err = String;
 
@@ -48,13 +48,13 @@ impl FromStr for NodeSpec {
             None => (rest, None),
         };
         let names: Vec<String> = names.split(',').map(str::to_string).collect();
-        let is_special = |char: char| char.is_whitespace() || SPECIAL.contains(char);
+        let is_delimiter = |char: char| char.is_whitespace() || DELIMITERS.contains(char);
         match names
             .iter()
-            .find(|name| name.is_empty() || name.contains(is_special))
+            .find(|name| name.is_empty() || name.contains(is_delimiter))
         {
             Some(name) => Err(format!(
-                "`{name}` is no name of a node; write NAME,NAME:CAPACITY@LATENCY"
+                "`{name}` is not a valid node name; write NAME,NAME:CAPACITY@LATENCY"
             )),
             None => Ok(Self {
                 names,
@@ -69,7 +69,7 @@ fn number(text: &str) -> Result<f64, String> {
     let number = text.trim().parse::<f64>();
     number.map_err(|_| {
         format!(
-            "`{text}` is no number; write NAME,NAME:CAPACITY@LATENCY, as in a,b:10000/1000@0.003"
+            "`{text}` is not a number; write NAME,NAME:CAPACITY@LATENCY, as in a,b:10000/1000@0.003"
         )
     })
 }
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_said_about_nodes_is_read() -> Result<(), String> {
+    fn node_specs_are_parsed() -> Result<(), String> {
         let spec: NodeSpec = "a,b:10000/1e3@0.003".parse()?;
         assert_eq!(spec.names, ["a", "b"]);
         let (reads, writes) = (10_000.0, 1_000.0);
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_understood_is_refused() {
+    fn malformed_node_specs_are_rejected() {
         for text in [
             "", "a,", "a b", "a:", "a:x", "a@", "a:1/2/3", "(a)", "a:1@2@3", "a/b",
         ] {

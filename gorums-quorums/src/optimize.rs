@@ -1,4 +1,4 @@
-//! Finding the best strategy.
+//! Optimization of strategies.
 
 use std::fmt::Display;
 
@@ -6,10 +6,10 @@ use crate::candidates::{Candidate, candidates};
 use crate::program::{Optimum, Program};
 use crate::{Bounds, Error, Kind, Metric, ReadFractions, Strategy, System};
 
-/// An error names a bound if the least value exceeds it by more than this share.
-const CLEARLY: f64 = 1e-6;
+/// A bound is reported as unattainable if the minimum exceeds it by more than this fraction.
+const RELATIVE_TOLERANCE: f64 = 1e-6;
 
-/// What the best strategy is asked for.
+/// An optimization problem: the objective, constraints and workload for a strategy.
 ///
 /// ```
 /// use gorums_quorum::{Quorums, ReadWrite};
@@ -24,19 +24,20 @@ const CLEARLY: f64 = 1e-6;
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub struct Question {
-    /// What is to be as small as possible. Ties are broken by the other metrics, load first.
+    /// The metric to minimize. Ties are broken by the other metrics, load first.
     pub optimize: Metric,
-    /// The most that a strategy may cost.
+    /// Upper bounds that the strategy must satisfy.
     pub bounds: Bounds,
-    /// Sets of nodes are used that include a quorum even without any `f` of them. If one of them fails or is slow, it need
-    /// not be replaced.
+    /// The number of failures to tolerate during a call. The strategy only uses sets that still
+    /// contain a quorum without any `f` of their nodes, so failed or slow nodes need no
+    /// replacement.
     pub f: usize,
-    /// Which fraction of the commands are reads.
+    /// The fraction of commands that are reads.
     pub reads: ReadFractions,
 }
 
 impl Question {
-    /// Asks for the least load, without bounds and failures.
+    /// Creates a problem that minimizes load, with no bounds and no failures.
     pub fn new(reads: ReadFractions) -> Self {
         Self {
             optimize: Metric::Load,
@@ -46,18 +47,19 @@ impl Question {
         }
     }
 
-    /// The best strategy of a system.
+    /// Computes the optimal strategy for `system`.
     ///
     /// # Errors
     ///
-    /// [`Error::NotResilient`] if so many failures leave no quorum; [`Error::Unattainable`] names the bound that is in the
-    /// way; [`Error::TooLarge`] if there are too many sets to find those that survive failures; [`Error::Solver`] if the
-    /// numbers are too different to compute with.
+    /// * [`Error::NotResilient`] if the system does not tolerate `f` failures.
+    /// * [`Error::Unattainable`] if a bound cannot be satisfied. The error names the bound.
+    /// * [`Error::TooLarge`] if there are too many sets to enumerate the `f`-resilient ones.
+    /// * [`Error::Solver`] if the inputs differ too much in magnitude for the solver.
     pub fn best<N: Ord + Clone + Display>(&self, system: &System<N>) -> Result<Strategy<N>, Error> {
         self.strategy(system, true)
     }
 
-    /// The best strategy. Unless `break_ties`, it is any of several that are as good.
+    /// Computes an optimal strategy. Without `break_ties`, the choice among optima is arbitrary.
     pub(crate) fn strategy<N: Ord + Clone + Display>(
         &self,
         system: &System<N>,
@@ -88,10 +90,10 @@ impl Question {
             sets(&reads.of, optimum.reads),
             sets(&writes.of, optimum.writes),
         )?;
-        Ok(strategy.known(reads.is_complete && writes.is_complete))
+        Ok(strategy.with_optimality(reads.is_complete && writes.is_complete))
     }
 
-    /// Of the strategies that are as good, finds one that is good in the other metrics, too.
+    /// Minimizes the remaining metrics in order, without making the earlier ones worse.
     fn break_ties(&self, program: &Program<'_>, mut best: Optimum) -> Optimum {
         let mut bounds = self.bounds;
         let mut last = self.optimize;
@@ -102,8 +104,8 @@ impl Question {
             bounds.set(last, best.value);
             match program.minimize(metric, &bounds) {
                 Ok(Some(better)) => best = better,
-                // The bound leaves so little room that the solver may miss it. What was found before is as good in the
-                // metric that counts.
+                // The bound is tight, so the solver may miss the feasible region. The previous
+                // solution is equally good in the primary metric.
                 Ok(None) | Err(_) => return best,
             }
             last = metric;
@@ -111,17 +113,17 @@ impl Question {
         best
     }
 
-    /// Which bound is in the way.
+    /// Finds the bound that makes the problem infeasible.
     fn explain(&self, program: &Program<'_>) -> Result<Error, Error> {
         let bounded = Metric::ALL.into_iter();
         let bounded = bounded.filter_map(|metric| Some((metric, self.bounds.most(metric)?)));
         let bounded: Vec<(Metric, f64)> = bounded.collect();
         let mut given = Bounds::default();
-        // First what is impossible by itself, then what is in conflict with what was looked at before.
+        // Test each bound on its own first, then together with the preceding ones.
         for is_alone in [true, false] {
             for &(metric, most) in &bounded {
                 if let Some(least) = program.minimize(metric, &given)?
-                    && least.value > most + most.abs().max(least.value) * CLEARLY
+                    && least.value > most + most.abs().max(least.value) * RELATIVE_TOLERANCE
                 {
                     return Ok(Error::Unattainable {
                         metric,

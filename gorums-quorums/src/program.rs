@@ -7,16 +7,15 @@ use microlp::{ComparisonOp, OptimizationDirection, Problem, Solution, SolveOutco
 use crate::candidates::Candidate;
 use crate::{Bounds, Error, Metric, Node, ReadFractions};
 
-/// So long may the solver take.
-const LONGEST: Duration = Duration::from_secs(60);
+const SOLVER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What is less likely is never chosen.
-const NEVER: f64 = 1e-7;
+/// Probabilities up to this value are rounded to 0.
+const MIN_PROBABILITY: f64 = 1e-7;
 
-/// So often is a better unit looked for.
-const ROUNDS: usize = 8;
+/// The maximum number of times that the problem is rescaled and solved again.
+const MAX_RESCALES: usize = 8;
 
-/// Among which strategies the best one is to be found.
+/// The inputs of the linear program.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Program<'a> {
     pub(crate) reads: &'a [Candidate],
@@ -25,7 +24,7 @@ pub(crate) struct Program<'a> {
     pub(crate) fractions: &'a ReadFractions,
 }
 
-/// The probabilities of the candidates, and what the metric is with them.
+/// A solution: the probability of each candidate and the objective value.
 #[derive(Clone, Debug)]
 pub(crate) struct Optimum {
     pub(crate) reads: Vec<f64>,
@@ -34,51 +33,52 @@ pub(crate) struct Optimum {
 }
 
 impl Program<'_> {
-    /// Finds the strategy with the least value of the metric within the bounds, if there is one.
+    /// Minimizes `metric` subject to `bounds`. Returns `None` if that is infeasible.
     pub(crate) fn minimize(
         &self,
         metric: Metric,
         bounds: &Bounds,
     ) -> Result<Option<Optimum>, Error> {
-        // The solver's tolerance is absolute, so loads are counted in a unit that makes the optimal one about 1. It is found
-        // by solving again.
-        let even = self.even_load();
+        // The solver's tolerance is absolute, so scale the loads to bring the optimum close to 1.
+        // The scale is found iteratively.
+        let uniform = self.uniform_load();
         let mut unit = match bounds.most(Metric::Load) {
-            Some(most) => most.max(even * 1e-6).min(even),
-            None => even,
+            Some(max) => max.max(uniform * 1e-6).min(uniform),
+            None => uniform,
         };
-        let mut optimum = self.solve_by_any_means(metric, bounds, unit)?;
-        for _ in 0..ROUNDS {
+        let mut optimum = self.solve_with_retries(metric, bounds, unit)?;
+        for _ in 0..MAX_RESCALES {
             match &optimum {
                 Some(found) if metric == Metric::Load && is_small(found.value, unit) => {
                     unit = found.value;
                 }
                 _ => break,
             }
-            optimum = self.solve_by_any_means(metric, bounds, unit)?;
+            optimum = self.solve_with_retries(metric, bounds, unit)?;
         }
         Ok(optimum)
     }
 
-    /// The load if all candidates are as likely. The least load is not more.
-    fn even_load(&self) -> f64 {
-        let asked = |candidates: &[Candidate], node: usize| {
+    /// Returns the load of the uniform strategy, which is an upper bound on the optimum.
+    fn uniform_load(&self) -> f64 {
+        let contacted = |candidates: &[Candidate], node: usize| {
             let with = candidates.iter().filter(|of| of.set.contains(node));
             with.count() as f64 / candidates.len() as f64
         };
         let nodes = self.nodes.iter().enumerate();
-        let asked = nodes.map(|(at, node)| (node, asked(self.reads, at), asked(self.writes, at)));
-        let asked: Vec<_> = asked.collect();
+        let contacted =
+            nodes.map(|(at, node)| (node, contacted(self.reads, at), contacted(self.writes, at)));
+        let contacted: Vec<_> = contacted.collect();
         self.fractions.expected(|fraction| {
-            let loads = asked.iter();
+            let loads = contacted.iter();
             let loads = loads.map(|(node, reads, writes)| node.load(fraction, *reads, *writes));
             loads.fold(0.0, f64::max)
         })
     }
 
-    /// Solves it, and again with loads in another unit if the numbers were too much for the solver. It then takes other
-    /// steps.
-    fn solve_by_any_means(
+    /// Solves the program. After a numerical failure, retries with a different scale so that the
+    /// solver takes different steps.
+    fn solve_with_retries(
         &self,
         metric: Metric,
         bounds: &Bounds,
@@ -94,11 +94,11 @@ impl Program<'_> {
 
     fn solve(&self, metric: Metric, bounds: &Bounds, unit: f64) -> Result<Option<Optimum>, Error> {
         let mut problem = Problem::new(OptimizationDirection::Minimize);
-        problem.set_time_limit(LONGEST);
-        let latest = self.latest();
+        problem.set_time_limit(SOLVER_TIMEOUT);
+        let max_latency = self.max_latency();
         let weight = |candidate: &Candidate, of: Metric| match of {
             Metric::Load => 0.0,
-            Metric::Latency => candidate.latency / latest,
+            Metric::Latency => candidate.latency / max_latency,
             Metric::Network => candidate.set.len() as f64,
         };
         let mean = self.fractions.mean();
@@ -113,18 +113,18 @@ impl Program<'_> {
             let all = variables.iter().map(|&variable| (variable, 1.0));
             problem.add_constraint(all.collect::<Vec<_>>(), ComparisonOp::Eq, 1.0);
         }
-        let most_load = bounds.most(Metric::Load);
-        if metric == Metric::Load || most_load.is_some() {
+        let max_load = bounds.most(Metric::Load);
+        if metric == Metric::Load || max_load.is_some() {
             let cost = if metric == Metric::Load { 1.0 } else { 0.0 };
             let loads = self.add_loads(&mut problem, [&reads, &writes], unit, cost);
-            if let Some(most) = most_load {
-                problem.add_constraint(loads, ComparisonOp::Le, most / unit);
+            if let Some(max) = max_load {
+                problem.add_constraint(loads, ComparisonOp::Le, max / unit);
             }
         }
-        for (bounded, unit) in [(Metric::Latency, latest), (Metric::Network, 1.0)] {
-            if let Some(most) = bounds.most(bounded) {
+        for (bounded, unit) in [(Metric::Latency, max_latency), (Metric::Network, 1.0)] {
+            if let Some(max) = bounds.most(bounded) {
                 let terms = self.terms([&reads, &writes], mean, |of| weight(of, bounded));
-                problem.add_constraint(terms, ComparisonOp::Le, most / unit);
+                problem.add_constraint(terms, ComparisonOp::Le, max / unit);
             }
         }
         let Some(solution) = solved(&problem)? else {
@@ -137,20 +137,21 @@ impl Program<'_> {
             value: value
                 * match metric {
                     Metric::Load => unit,
-                    Metric::Latency => latest,
+                    Metric::Latency => max_latency,
                     Metric::Network => 1.0,
                 },
         }))
     }
 
-    /// The greatest latency, as the unit of latencies.
-    fn latest(&self) -> f64 {
+    /// Returns the highest candidate latency, which is used to normalize latencies.
+    fn max_latency(&self) -> f64 {
         let all = self.reads.iter().chain(self.writes);
-        let latest = all.map(|candidate| candidate.latency).fold(0.0, f64::max);
-        if latest > 0.0 { latest } else { 1.0 }
+        let max_latency = all.map(|candidate| candidate.latency).fold(0.0, f64::max);
+        if max_latency > 0.0 { max_latency } else { 1.0 }
     }
 
-    /// Adds the load at each read fraction, which is at least that of each node. Returns the terms of the expected load.
+    /// Adds one load variable per read fraction, constrained to be at least each node's load.
+    /// Returns the terms of the expected load.
     fn add_loads(
         &self,
         problem: &mut Problem,
@@ -167,13 +168,13 @@ impl Program<'_> {
             .collect();
         let is_shared = loads.len() > 1;
         for (at, node) in self.nodes.iter().enumerate() {
-            let mut asked = |candidates: &[Candidate], variables: &[Variable]| {
+            let mut contacted = |candidates: &[Candidate], variables: &[Variable]| {
                 let pairs = candidates.iter().zip(variables);
                 let with = pairs.filter(|(candidate, _)| candidate.set.contains(at));
                 let with = with.map(|(_, variable)| (*variable, 1.0)).collect();
                 if is_shared { sum(problem, with) } else { with }
             };
-            let (reads, writes) = (asked(self.reads, reads), asked(self.writes, writes));
+            let (reads, writes) = (contacted(self.reads, reads), contacted(self.writes, writes));
             for (fraction, load, _) in &loads {
                 let read = node.load(*fraction, 1.0, 0.0) / unit;
                 let write = node.load(*fraction, 0.0, 1.0) / unit;
@@ -187,7 +188,7 @@ impl Program<'_> {
         loads.into_iter().map(|(_, load, p)| (load, p)).collect()
     }
 
-    /// The terms of an average of what `weight` gives.
+    /// Returns the terms of the expected value of `weight`.
     fn terms(
         &self,
         [reads, writes]: [&[Variable]; 2],
@@ -203,12 +204,12 @@ impl Program<'_> {
     }
 }
 
-/// Whether a load is so small in its unit that the solver's tolerance matters.
+/// Returns whether `load` is so small relative to `unit` that the solver's tolerance matters.
 fn is_small(load: f64, unit: f64) -> bool {
     0.0 < load && load <= 0.05 * unit
 }
 
-/// A variable for the sum of terms that are needed often, so that the problem stays small.
+/// Introduces a variable for a frequently used sum, to keep the problem small.
 fn sum(problem: &mut Problem, mut terms: Vec<(Variable, f64)>) -> Vec<(Variable, f64)> {
     let sum = problem.add_var(0.0, (0.0, f64::INFINITY));
     terms.push((sum, -1.0));
@@ -216,13 +217,13 @@ fn sum(problem: &mut Problem, mut terms: Vec<(Variable, f64)>) -> Vec<(Variable,
     vec![(sum, 1.0)]
 }
 
-/// The solution; nothing if the problem is infeasible.
+/// Runs the solver. Returns `None` if the problem is infeasible.
 fn solved(problem: &Problem) -> Result<Option<Solution>, Error> {
     match problem.solve() {
         Ok(SolveOutcome::Solution(solution)) => Ok(Some(solution)),
         Err(microlp::Error::Infeasible) => Ok(None),
         Ok(SolveOutcome::Interrupted(_)) => Err(Error::TooSlow {
-            seconds: LONGEST.as_secs(),
+            seconds: SOLVER_TIMEOUT.as_secs(),
         }),
         Err(error) => Err(Error::Solver {
             message: error.to_string(),
@@ -235,6 +236,6 @@ fn values(solution: &Solution, variables: &[Variable]) -> Vec<f64> {
         .iter()
         .map(|&variable| solution.var_value(variable));
     values
-        .map(|value| if value > NEVER { value } else { 0.0 })
+        .map(|value| if value > MIN_PROBABILITY { value } else { 0.0 })
         .collect()
 }

@@ -1,11 +1,11 @@
-//! How many of the commands are reads.
+//! The mix of reads and writes in a workload.
 
 use std::fmt;
 use std::str::FromStr;
 
 use crate::Error;
 
-/// Which fraction of the commands are reads: always the same, or different ones with their probabilities.
+/// The fraction of commands that are reads, as a constant or a probability distribution.
 ///
 /// ```
 /// use gorums_quorums::ReadFractions;
@@ -13,7 +13,7 @@ use crate::Error;
 /// let mostly: ReadFractions = "0.75".parse()?;
 /// assert_eq!(mostly, ReadFractions::always(0.75)?);
 ///
-/// // A tenth of the commands are reads for half of the time, and three quarters for the other half.
+/// // 10% reads half of the time, and 75% reads the other half.
 /// let varying: ReadFractions = "0.1=1, 0.75=1".parse()?;
 /// assert_eq!(varying.to_string(), "10% reads (50% of the time), 75% reads (50% of the time)");
 /// # Ok::<(), gorums_quorums::Error>(())
@@ -21,25 +21,28 @@ use crate::Error;
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReadFractions(Vec<(f64, f64)>);
 
-/// So many fractions may there be, as the linear program grows with them.
-const MOST: usize = 100;
+/// The linear program grows with the number of fractions, so that number is limited.
+const MAX_FRACTIONS: usize = 100;
 
 impl ReadFractions {
-    /// The same fraction at all times: 0 for writes only, 1 for reads only.
+    /// Creates a constant read fraction: 0 for writes only, 1 for reads only.
     ///
     /// # Errors
     ///
-    /// [`Error::Fraction`] if it is not from 0 to 1.
+    /// Returns [`Error::Fraction`] if `fraction` is not between 0 and 1.
     pub fn always(fraction: f64) -> Result<Self, Error> {
         Self::weighted([(fraction, 1.0)])
     }
 
-    /// Fractions with their weights, of which the probabilities are made.
+    /// Creates a distribution from `(fraction, weight)` pairs. The weights are normalized to
+    /// probabilities.
     ///
     /// # Errors
     ///
-    /// [`Error::Fraction`] if a fraction is not from 0 to 1, [`Error::Weight`] if a weight is negative or not finite,
-    /// [`Error::NoWeight`] if none is more than 0, and [`Error::TooManyFractions`] if there are more than 100.
+    /// * [`Error::Fraction`] if a fraction is not between 0 and 1.
+    /// * [`Error::Weight`] if a weight is negative or not finite.
+    /// * [`Error::NoWeight`] if no weight is positive.
+    /// * [`Error::TooManyFractions`] if there are more than 100 fractions.
     pub fn weighted(fractions: impl IntoIterator<Item = (f64, f64)>) -> Result<Self, Error> {
         let mut weighted = Vec::new();
         for (value, weight) in fractions {
@@ -47,32 +50,34 @@ impl ReadFractions {
                 return Err(Error::Fraction { value });
             }
             weighted.push((value, weight));
-            if weighted.len() > MOST {
-                return Err(Error::TooManyFractions { most: MOST });
+            if weighted.len() > MAX_FRACTIONS {
+                return Err(Error::TooManyFractions {
+                    most: MAX_FRACTIONS,
+                });
             }
         }
         Ok(Self(normalized(weighted, "read fraction")?))
     }
 
-    /// The fractions with their probabilities, which are more than 0 and sum up to 1.
+    /// Iterates over `(fraction, probability)` pairs. The probabilities are positive and sum to 1.
     pub fn iter(&self) -> impl Iterator<Item = (f64, f64)> + '_ {
         self.0.iter().copied()
     }
 
-    /// The average fraction.
+    /// Returns the mean read fraction.
     pub fn mean(&self) -> f64 {
         self.iter()
             .map(|(fraction, weight)| fraction * weight)
             .sum()
     }
 
-    /// The expected value of what `of` gives for a fraction.
+    /// Returns the expected value of `of(fraction)`.
     pub(crate) fn expected(&self, mut of: impl FnMut(f64) -> f64) -> f64 {
         self.iter().map(|(fraction, p)| p * of(fraction)).sum()
     }
 }
 
-/// Weights as probabilities. What has none is left out.
+/// Normalizes weights to probabilities and drops entries with probability 0.
 pub(crate) fn normalized<T>(
     weighted: Vec<(T, f64)>,
     of: &'static str,
@@ -82,20 +87,20 @@ pub(crate) fn normalized<T>(
             return Err(Error::Weight { value: *value });
         }
     }
-    // Divided before they are summed, so that the sum is finite.
-    let most = weighted.iter().map(|(_, weight)| *weight);
-    let most = most.fold(0.0, f64::max);
-    if most == 0.0 {
+    // Divide by the maximum first so that the sum cannot overflow.
+    let max = weighted.iter().map(|(_, weight)| *weight);
+    let max = max.fold(0.0, f64::max);
+    if max == 0.0 {
         return Err(Error::NoWeight { of });
     }
-    let total: f64 = weighted.iter().map(|(_, weight)| weight / most).sum();
+    let total: f64 = weighted.iter().map(|(_, weight)| weight / max).sum();
     let probabilities = weighted
         .into_iter()
-        .map(|(value, weight)| (value, weight / most / total));
+        .map(|(value, weight)| (value, weight / max / total));
     Ok(probabilities.filter(|(_, p)| *p > 0.0).collect())
 }
 
-/// Reads `0.75`, or fractions with their weights: `0.1=1,0.75=1`.
+/// Parses `0.75`, or weighted fractions such as `0.1=1,0.75=1`.
 impl FromStr for ReadFractions {
     type Err = Error;
 
@@ -108,14 +113,15 @@ impl FromStr for ReadFractions {
             Some((fraction, weight)) => Ok((number(fraction)?, number(weight)?)),
             None => Err(Error::Fractions { text: part.into() }),
         };
-        match text.contains(['=', ',']) {
-            true => Self::weighted(text.split(',').map(pair).collect::<Result<Vec<_>, _>>()?),
-            false => Self::always(number(text)?),
+        if text.contains(['=', ',']) {
+            Self::weighted(text.split(',').map(pair).collect::<Result<Vec<_>, _>>()?)
+        } else {
+            Self::always(number(text)?)
         }
     }
 }
 
-/// `75% reads`, or several with how often they are.
+/// Formats a constant as in `75% reads`, and a distribution as a list with probabilities.
 impl fmt::Display for ReadFractions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let percent = |part: f64| (part * 1e4).round() / 1e2;
@@ -135,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fractions_outside_of_a_whole_are_refused() {
+    fn out_of_range_fractions_are_rejected() {
         for value in ["-0.1", "1.1", "NaN", "inf", "2=1,0.5=1"] {
             let error = value.parse::<ReadFractions>();
             assert!(matches!(error, Err(Error::Fraction { .. })), "{value}");
@@ -143,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn weights_that_are_negative_infinite_or_all_zero_are_refused() {
+    fn negative_infinite_and_all_zero_weights_are_rejected() {
         for value in ["0.5=-1", "0.5=NaN", "0.5=inf", "0.5=0,0.1=0"] {
             let error = value.parse::<ReadFractions>();
             assert!(
@@ -154,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn huge_weights_are_still_probabilities() -> Result<(), Error> {
+    fn huge_weights_do_not_overflow() -> Result<(), Error> {
         let fractions = ReadFractions::weighted([(0.0, f64::MAX), (1.0, f64::MAX), (0.5, 0.0)])?;
         assert_eq!(
             fractions.iter().collect::<Vec<_>>(),
@@ -165,15 +171,20 @@ mod tests {
     }
 
     #[test]
-    fn too_many_fractions_are_refused() {
+    fn too_many_fractions_are_rejected() {
         let fractions = |count| ReadFractions::weighted(vec![(0.5, 1.0); count]);
-        assert!(fractions(MOST).is_ok());
-        let error = fractions(MOST + 1);
-        assert_eq!(error, Err(Error::TooManyFractions { most: MOST }));
+        assert!(fractions(MAX_FRACTIONS).is_ok());
+        let error = fractions(MAX_FRACTIONS + 1);
+        assert_eq!(
+            error,
+            Err(Error::TooManyFractions {
+                most: MAX_FRACTIONS
+            })
+        );
     }
 
     #[test]
-    fn texts_that_are_no_fractions_are_refused() {
+    fn malformed_fractions_are_rejected() {
         for value in ["", "a", "0.1,0.2", "0.1=1,", "0.1=x"] {
             let error = value.parse::<ReadFractions>();
             assert!(matches!(error, Err(Error::Fractions { .. })), "{value}");

@@ -1,26 +1,27 @@
-//! How many failures a system survives.
+//! The fault tolerance of a system.
 
 use crate::Kind;
 
-/// How many nodes may fail, whichever they are, so that a quorum is left.
+/// The number of arbitrary nodes that can fail while a quorum remains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Resilience {
-    /// Failures that reads survive.
+    /// The number of failures that reads tolerate.
     pub reads: usize,
-    /// Failures that writes survive.
+    /// The number of failures that writes tolerate.
     pub writes: usize,
-    /// Whether these are the exact numbers. If there were too many quorums to enumerate, it may be fewer.
+    /// Whether the numbers are exact. If there were too many quorums to enumerate, they are upper
+    /// bounds.
     pub is_exact: bool,
 }
 
 impl Resilience {
-    /// Failures that both reads and writes survive.
+    /// Returns the number of failures that both reads and writes tolerate.
     pub fn both(&self) -> usize {
         self.reads.min(self.writes)
     }
 
-    /// Failures that this kind survives.
+    /// Returns the number of failures that operations of the given kind tolerate.
     pub fn of(&self, kind: Kind) -> usize {
         match kind {
             Kind::Read => self.reads,

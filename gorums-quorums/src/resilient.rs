@@ -1,16 +1,18 @@
-//! Sets that are quorums even if some of their nodes fail.
+//! Enumeration of `f`-resilient quorums.
 
 use std::ops::ControlFlow;
 
 use gorums_quorum::NodeSet;
 
-/// So often is a set compared with another one.
-const STEPS: usize = 20_000_000;
+/// The maximum number of set comparisons in one enumeration.
+const MAX_STEPS: usize = 20_000_000;
 
-/// The smallest sets of nodes that are still quorums without any `f` of them. At most `limit`; and whether these are all.
+/// Returns up to `limit` minimal sets that remain quorums after any `f` of their nodes fail, and
+/// whether the list is complete.
 ///
-/// Without the failed nodes, a set is a quorum if it has a node of each blocking set: one that meets all quorums. So it is
-/// `f`-resilient if it has `f + 1` nodes of each, and `blocking` has to be complete.
+/// A blocking set intersects every quorum, and a set is a quorum exactly if it intersects every
+/// blocking set. A set is therefore `f`-resilient if it contains `f + 1` nodes of each blocking
+/// set. `blocking` must be complete.
 pub(crate) fn resilient(
     blocking: &[NodeSet],
     nodes: usize,
@@ -19,9 +21,9 @@ pub(crate) fn resilient(
 ) -> (Vec<NodeSet>, bool) {
     let mut search = Search {
         blocking,
-        least: f.saturating_add(1),
+        min_overlap: f.saturating_add(1),
         limit,
-        left: STEPS,
+        steps_left: MAX_STEPS,
         found: Vec::new(),
     };
     let end = search.extend(&NodeSet::new(), &NodeSet::first(nodes));
@@ -32,21 +34,22 @@ pub(crate) fn resilient(
 
 struct Search<'a> {
     blocking: &'a [NodeSet],
-    /// So many nodes of each blocking set are needed.
-    least: usize,
+    /// The number of nodes required from each blocking set.
+    min_overlap: usize,
     limit: usize,
-    left: usize,
+    steps_left: usize,
     found: Vec<NodeSet>,
 }
 
 impl Search<'_> {
-    /// Extends `set` by nodes that are `free`, in all ways that have enough nodes of each blocking set.
+    /// Finds all extensions of `set` by nodes from `free` that have enough nodes of each blocking
+    /// set.
     fn extend(&mut self, set: &NodeSet, free: &NodeSet) -> ControlFlow<()> {
-        self.left = match self.left.checked_sub(self.blocking.len() + 1) {
-            Some(left) => left,
+        self.steps_left = match self.steps_left.checked_sub(self.blocking.len() + 1) {
+            Some(steps_left) => steps_left,
             None => return ControlFlow::Break(()),
         };
-        let missing = |blocking: &&NodeSet| set.common(blocking) < self.least;
+        let missing = |blocking: &&NodeSet| set.common(blocking) < self.min_overlap;
         let Some(missing) = self.blocking.iter().find(missing) else {
             if self.is_minimal(set) {
                 if self.found.len() == self.limit {
@@ -56,10 +59,10 @@ impl Search<'_> {
             }
             return ControlFlow::Continue(());
         };
-        // What is tried is not free afterwards, so that no set is found twice.
+        // Remove each tried node from `free`, so that no set is found twice.
         let mut free = free.clone();
         for node in missing.iter().filter(|&node| !set.contains(node)) {
-            if set.common(missing) + free.common(missing) < self.least {
+            if set.common(missing) + free.common(missing) < self.min_overlap {
                 break;
             }
             if free.remove(node) {
@@ -71,11 +74,11 @@ impl Search<'_> {
         ControlFlow::Continue(())
     }
 
-    /// Whether each node is needed.
+    /// Returns whether every node of `set` is needed.
     fn is_minimal(&self, set: &NodeSet) -> bool {
         let mut needed = NodeSet::new();
         for blocking in self.blocking {
-            if set.common(blocking) == self.least {
+            if set.common(blocking) == self.min_overlap {
                 needed.extend(set.iter().filter(|&node| blocking.contains(node)));
             }
         }
@@ -90,7 +93,7 @@ mod tests {
 
     use super::*;
 
-    /// A random system over some of `nodes` nodes.
+    /// Generates a random system over up to `nodes` nodes.
     fn random(random: &mut Rng, nodes: u32, depth: usize) -> Quorums<u32> {
         if depth == 0 || random.f32() < 0.2 {
             return Quorums::node(random.u32(0..nodes));
@@ -117,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn resilient_sets_are_all_minimal_ones_that_survive() {
+    fn resilient_sets_match_brute_force() {
         let mut rng = Rng::with_seed(7);
         for round in 0..150 {
             let system = random(&mut rng, 6, 3);
@@ -140,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_says_so() {
+    fn truncated_enumeration_is_marked_incomplete() {
         let blocking = Quorums::majority(0..12).dual().minimal(10_000).quorums;
         let (found, is_complete) = resilient(&blocking, 12, 1, 20);
         assert_eq!((found.len(), is_complete), (20, false));

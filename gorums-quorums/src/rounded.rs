@@ -1,4 +1,4 @@
-//! Numbers for people.
+//! Human-readable number formatting.
 
 use std::fmt;
 

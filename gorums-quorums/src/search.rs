@@ -9,19 +9,21 @@ use gorums_quorum::{Quorums, ReadWrite};
 use crate::trees::{Tree, Trees};
 use crate::{Error, Node, Question, Strategy, System};
 
-/// A search for the best quorum system of some nodes.
+/// A search for the best quorum system over a set of nodes.
 ///
-/// It looks at all systems in which each node has one place: `choose(2, [a, b & c, d])`, but not `a & b | a & c`. The least
-/// nested come first. Writes are the dual of reads. Nodes that can do the same are not told apart.
+/// The search covers all systems in which each node appears once, such as
+/// `choose(2, [a, b & c, d])` but not `a & b | a & c`, starting with the least nested. Write
+/// quorums are the dual of the read quorums. Nodes with equal capacities and latency are treated as
+/// interchangeable.
 #[derive(Clone, Debug)]
 pub struct Search {
-    /// What the strategy is asked for.
+    /// The optimization problem to solve for each system.
     pub question: Question,
-    /// So many failures the system has to survive.
+    /// The number of failures that the system must tolerate.
     pub resilience: usize,
-    /// So long may it take. It ends a little later, as it does not leave a system half looked at.
+    /// The time limit. The search can overrun it slightly, because it finishes the current system.
     pub time_limit: Option<Duration>,
-    /// So many quorums of each kind are enumerated.
+    /// The maximum number of read quorums and of write quorums to enumerate per system.
     pub limit: usize,
 }
 
@@ -31,31 +33,34 @@ pub struct Search {
 pub struct Found<N: Display> {
     /// The system.
     pub system: System<N>,
-    /// Its best strategy.
+    /// The optimal strategy for the system.
     pub strategy: Strategy<N>,
-    /// How many systems were looked at.
+    /// The number of systems examined.
     pub systems: u64,
-    /// Whether these are all, and all their quorums were looked at. If not, another one may be better.
+    /// Whether the search examined all systems and all their quorums. If not, a better system may
+    /// exist.
     pub is_complete: bool,
 }
 
-/// How far a search is.
+/// The progress of a search.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Progress {
-    /// How many systems were looked at.
+    /// The number of systems examined so far.
     pub systems: u64,
-    /// The least value of the metric so far.
+    /// The lowest value of the metric so far.
     pub best: Option<f64>,
 }
 
 impl Search {
-    /// Searches, and tells `progress` after each system.
+    /// Runs the search, calling `progress` after each system.
+    ///
+    /// If a node is listed twice, its first entry is used.
     ///
     /// # Errors
     ///
-    /// [`Error::NoNodes`] without nodes, and [`Error::NoSystem`] if no system is an answer. A node that is given twice is
-    /// one, which can do what it was first said to.
+    /// Returns [`Error::NoNodes`] if `nodes` is empty, or [`Error::NoSystem`] if no system
+    /// satisfies the requirements.
     pub fn run<N: Ord + Clone + Display>(
         &self,
         nodes: impl IntoIterator<Item = (N, Node)>,
@@ -66,7 +71,7 @@ impl Search {
             return Err(Error::NoNodes);
         }
         let start = Instant::now();
-        let is_over = || {
+        let should_stop = || {
             self.time_limit
                 .is_some_and(|limit| start.elapsed() >= limit)
         };
@@ -75,19 +80,22 @@ impl Search {
             nodes: &nodes,
             progress,
             systems: 0,
-            is_cut: false,
+            is_truncated: false,
             best: None,
             closest: None,
         };
-        let bag: Vec<usize> = nodes.classes.iter().map(Vec::len).collect();
-        let end = Trees { is_over: &is_over }.each(&bag, &mut |tree| {
-            if is_over() {
+        let class_sizes: Vec<usize> = nodes.classes.iter().map(Vec::len).collect();
+        let end = Trees {
+            should_stop: &should_stop,
+        }
+        .for_each(&class_sizes, &mut |tree| {
+            if should_stop() {
                 return ControlFlow::Break(());
             }
-            run.look_at(tree);
+            run.visit(tree);
             ControlFlow::Continue(())
         });
-        let (systems, is_complete) = (run.systems, end.is_continue() && !run.is_cut);
+        let (systems, is_complete) = (run.systems, end.is_continue() && !run.is_truncated);
         let Some((system, mut strategy, _)) = run.best else {
             return Err(Error::NoSystem {
                 systems,
@@ -95,7 +103,7 @@ impl Search {
                 closest: run.closest.map(Box::new),
             });
         };
-        // Ties matter for the answer only; to compare systems, they need not be broken.
+        // Tie-breaking does not affect the comparison of systems, so only do it for the winner.
         if let Ok(better) = self.question.best(&system) {
             strategy = better;
         }
@@ -108,7 +116,7 @@ impl Search {
     }
 }
 
-/// The nodes, those that can do the same together.
+/// The nodes, grouped into classes with equal capacities and latency.
 struct Nodes<N> {
     known: Vec<(N, Node)>,
     classes: Vec<Vec<N>>,
@@ -135,7 +143,7 @@ impl<N: Ord + Clone + Display> Nodes<N> {
         at.map_or_else(|_| Node::default(), |at| self.known[at].1)
     }
 
-    /// The reads that a tree stands for. `used` counts the nodes of each class that have a place.
+    /// Converts a tree to read quorums. `used` counts the nodes already assigned from each class.
     fn quorums(&self, tree: &Tree, used: &mut [usize]) -> Option<Quorums<N>> {
         match tree {
             Tree::Node(class) => {
@@ -143,33 +151,33 @@ impl<N: Ord + Clone + Display> Nodes<N> {
                 used[*class] += 1;
                 Some(Quorums::node(node.clone()))
             }
-            Tree::Choose { least, of } => {
+            Tree::Choose { min, of } => {
                 let of = of.iter().map(|tree| self.quorums(tree, used));
-                Quorums::choose(*least, of.collect::<Option<Vec<_>>>()?).ok()
+                Quorums::choose(*min, of.collect::<Option<Vec<_>>>()?).ok()
             }
         }
     }
 }
 
-/// A search that runs.
+/// The state of a running search.
 struct Run<'a, N: Display, P> {
     search: &'a Search,
     nodes: &'a Nodes<N>,
     progress: P,
     systems: u64,
-    /// Whether there were too many quorums to look at all.
-    is_cut: bool,
+    /// Whether some system could not be analysed completely.
+    is_truncated: bool,
     best: Option<(System<N>, Strategy<N>, f64)>,
-    /// Why the first resilient system is no answer.
+    /// The error for the first system that was resilient enough.
     closest: Option<Error>,
 }
 
 impl<N: Ord + Clone + Display, P: FnMut(Progress)> Run<'_, N, P> {
-    fn look_at(&mut self, tree: &Tree) {
+    fn visit(&mut self, tree: &Tree) {
         self.systems += 1;
         let survived = tree.smallest().min(tree.smallest_of_dual()) - 1;
         if survived >= self.search.resilience.max(self.search.question.f) {
-            self.weigh(tree);
+            self.evaluate(tree);
         }
         (self.progress)(Progress {
             systems: self.systems,
@@ -178,7 +186,7 @@ impl<N: Ord + Clone + Display, P: FnMut(Progress)> Run<'_, N, P> {
     }
 
     /// Keeps the system if it is better than the best so far.
-    fn weigh(&mut self, tree: &Tree) {
+    fn evaluate(&mut self, tree: &Tree) {
         let mut used = vec![0; self.nodes.classes.len()];
         let Some(reads) = self.nodes.quorums(tree, &mut used) else {
             return;
@@ -188,7 +196,7 @@ impl<N: Ord + Clone + Display, P: FnMut(Progress)> Run<'_, N, P> {
         let question = &self.search.question;
         match question.strategy(&system, false) {
             Ok(strategy) => {
-                self.is_cut |= !strategy.is_optimal();
+                self.is_truncated |= !strategy.is_optimal();
                 let value = strategy.metric(question.optimize, &question.reads);
                 let best = self.best.as_ref().map(|(_, _, value)| *value);
                 if best.is_none_or(|best| value < best * (1.0 - 1e-9)) {
@@ -196,7 +204,7 @@ impl<N: Ord + Clone + Display, P: FnMut(Progress)> Run<'_, N, P> {
                 }
             }
             Err(error) => {
-                self.is_cut |= matches!(
+                self.is_truncated |= matches!(
                     error,
                     Error::TooLarge { .. } | Error::TooSlow { .. } | Error::Solver { .. }
                 );

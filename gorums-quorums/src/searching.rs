@@ -1,4 +1,4 @@
-//! The search for a system.
+//! The `search` subcommand.
 
 use gorums_quorums::{Progress, Rounded, Search};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -6,31 +6,31 @@ use indicatif::{ProgressBar, ProgressStyle};
 use crate::analyze::question;
 use crate::args;
 use crate::capabilities::Capabilities;
-use crate::failure::Failure;
-use crate::report::{self, Searched};
+use crate::failure::CliError;
+use crate::report::{self, SearchReport};
 
-/// So many quorums of each kind of a system are looked at, so that each system takes little of the time.
-const LIMIT: usize = 1_000;
+/// The default quorum limit per system, kept low so that the search covers many systems.
+const DEFAULT_LIMIT: usize = 1_000;
 
-/// Searches for a system. Returns what is to be printed.
-pub(crate) fn run(args: &args::Search) -> Result<String, Failure> {
-    let capabilities = Capabilities::new(&args.nodes, &args.asked)?;
+/// Runs the search and returns the report.
+pub(crate) fn run(args: &args::Search) -> Result<String, CliError> {
+    let capabilities = Capabilities::new(&args.nodes, &args.common)?;
     let names = args.nodes.iter().flat_map(|spec| &spec.names);
     let mut names: Vec<String> = names.cloned().collect();
     names.sort_unstable();
     names.dedup();
     capabilities.check(&names)?;
     let search = Search {
-        question: question(&args.asked)?,
+        question: question(&args.common)?,
         resilience: args.resilience,
         time_limit: Some(args.time_limit),
-        limit: args.asked.limit.unwrap_or(LIMIT),
+        limit: args.common.limit.unwrap_or(DEFAULT_LIMIT),
     };
     let nodes = names.into_iter().map(|name| {
         let node = capabilities.of(&name);
         (name, node)
     });
-    // It draws on stderr, and nothing unless that is a terminal.
+    // The spinner draws to stderr, and only if that is a terminal.
     let bar = ProgressBar::new_spinner();
     if let Ok(style) = ProgressStyle::with_template("{spinner} {elapsed} of {prefix}: {msg}") {
         bar.set_style(style);
@@ -38,13 +38,13 @@ pub(crate) fn run(args: &args::Search) -> Result<String, Failure> {
     bar.set_prefix(format!("{} s", args.time_limit.as_secs_f64()));
     let found = search.run(nodes, |progress| show(&bar, &search, progress));
     bar.finish_and_clear();
-    let found = found.map_err(Failure::Answer)?;
-    let searched = Searched {
+    let found = found.map_err(CliError::Analysis)?;
+    let searched = SearchReport {
         systems: found.systems,
         is_complete: found.is_complete,
     };
-    report::of(
-        &args.asked,
+    report::render(
+        &args.common,
         &found.system,
         &search.question,
         &found.strategy,
@@ -58,8 +58,8 @@ fn show(bar: &ProgressBar, search: &Search, progress: Progress) {
     }
     let metric = search.question.optimize;
     let best = match progress.best {
-        Some(best) => format!("the least {metric} is {} {}", Rounded(best), metric.unit()),
-        None => "none is an answer yet".into(),
+        Some(best) => format!("best {metric} so far: {} {}", Rounded(best), metric.unit()),
+        None => "no solution yet".into(),
     };
     bar.set_message(format!("{} systems, {best}", progress.systems));
     bar.tick();

@@ -1,4 +1,4 @@
-//! Enumerated sets of nodes.
+//! Enumeration of quorums within a work limit.
 
 use std::collections::HashSet;
 use std::fmt::Display;
@@ -7,30 +7,33 @@ use std::sync::Arc;
 
 use gorums_quorum::{NodeSet, QuorumSystem, Quorums, Universe};
 
-/// Enumerated sets of nodes.
+/// The result of an enumeration.
 #[derive(Clone, Debug)]
 pub(crate) struct Sets {
     pub(crate) sets: Arc<[NodeSet]>,
-    /// Whether these are all.
+    /// Whether all sets were enumerated.
     pub(crate) is_complete: bool,
 }
 
-/// So much may one enumeration take, as tests of a node or an operator. It is about a second.
-const WORK: usize = 300_000_000;
+/// The maximum number of node and operator evaluations per enumeration: about one second of work.
+const MAX_EVALUATIONS: usize = 300_000_000;
 
-/// So many nodes may all sets have together, which bounds the linear program.
-const MEMBERS: usize = 2_000_000;
+/// The maximum total size of all sets, which bounds the size of the linear program.
+const MAX_TOTAL_NODES: usize = 2_000_000;
 
-/// Enumerates the quorums of `rule` by their positions in `universe`.
+/// Enumerates the minimal quorums of `rule`, as positions in `universe`.
 pub(crate) fn enumerate<N: Ord + Clone + Display>(
     rule: &Quorums<N>,
     universe: &Universe<N>,
     limit: usize,
 ) -> Sets {
     let nodes = rule.universe().len().max(1);
-    // Each node of a set is left out once, to see whether it is needed.
+    // The minimality check evaluates the rule once per node.
     let work = nodes.saturating_mul(rule.to_string().len().max(1));
-    let limit = limit.min(WORK / work).min(MEMBERS / nodes).max(1);
+    let limit = limit
+        .min(MAX_EVALUATIONS / work)
+        .min(MAX_TOTAL_NODES / nodes)
+        .max(1);
     let mut minimal = rule.minimal(limit);
     if !minimal.is_complete
         && let Some(quorums) = subsets(rule, limit)
@@ -41,21 +44,23 @@ pub(crate) fn enumerate<N: Ord + Clone + Display>(
     if !minimal.is_complete {
         add_balanced(rule, &mut minimal.quorums, limit);
     }
-    let moved = |set: &NodeSet| universe.set(rule.universe().nodes(set));
+    let remap = |set: &NodeSet| universe.set(rule.universe().nodes(set));
     Sets {
-        sets: minimal.quorums.iter().map(moved).collect(),
+        sets: minimal.quorums.iter().map(remap).collect(),
         is_complete: minimal.is_complete,
     }
 }
 
-/// The smallest quorums, by looking at all sets of nodes. Nothing if these are too many, or more than `limit` are quorums.
+/// Finds the minimal quorums by trying all subsets. Returns `None` if there are too many subsets or
+/// more than `limit` quorums.
 ///
-/// If nodes are needed in several places, few quorums may be found in very many ways.
+/// This helps if nodes appear several times in the expression, because `Quorums::minimal` then
+/// reaches the same few quorums in many ways.
 fn subsets<N: Ord + Display>(rule: &Quorums<N>, limit: usize) -> Option<Vec<NodeSet>> {
     let nodes = rule.universe().len();
     let sets = 1_usize.checked_shl(u32::try_from(nodes).ok()?)?;
     let work = sets.checked_mul(rule.to_string().len())?;
-    if work > WORK {
+    if work > MAX_EVALUATIONS {
         return None;
     }
     let mut found = Vec::new();
@@ -70,7 +75,7 @@ fn subsets<N: Ord + Display>(rule: &Quorums<N>, limit: usize) -> Option<Vec<Node
     end.is_continue().then_some(found)
 }
 
-/// Visits the smallest quorums that have `set`, and other nodes only of `open` from the position `next` on.
+/// Visits the minimal quorums that extend `set` with nodes from `open` at positions `next..`.
 fn extend<N: Ord>(
     rule: &Quorums<N>,
     set: &mut NodeSet,
@@ -79,9 +84,10 @@ fn extend<N: Ord>(
     visit: &mut impl FnMut(&NodeSet) -> ControlFlow<()>,
 ) -> ControlFlow<()> {
     if rule.is_quorum(set) {
-        return match is_minimal(rule, set) {
-            true => visit(set),
-            false => ControlFlow::Continue(()),
+        return if is_minimal(rule, set) {
+            visit(set)
+        } else {
+            ControlFlow::Continue(())
         };
     }
     if !open.contains(next) || !rule.is_quorum(open) {
@@ -103,17 +109,21 @@ fn is_minimal<N: Ord>(rule: &Quorums<N>, quorum: &NodeSet) -> bool {
     })
 }
 
-/// So many quorums are added for each node.
-const ROUNDS: usize = 20;
+/// The number of balanced quorums to pick per node.
+const PICKS_PER_NODE: usize = 20;
 
-/// Exchanges the later ones of many quorums for some that have each node about as often. Those that were enumerated first
-/// have mostly the same nodes.
+/// Replaces the tail of a truncated enumeration with quorums that use all nodes about equally. The
+/// first enumerated quorums mostly contain the same nodes.
 fn add_balanced<N: Ord + Clone>(rule: &Quorums<N>, quorums: &mut Vec<NodeSet>, limit: usize) {
     let universe = rule.universe();
     let mut uses = vec![0; universe.len()];
     let mut added = Vec::new();
     let mut seen = HashSet::new();
-    for _ in 0..universe.len().saturating_mul(ROUNDS).min(limit.div_ceil(2)) {
+    for _ in 0..universe
+        .len()
+        .saturating_mul(PICKS_PER_NODE)
+        .min(limit.div_ceil(2))
+    {
         let use_of = |node: &N| universe.position(node).map(|at| uses[at]);
         let Some(quorum) = rule.pick(use_of) else {
             return;
@@ -133,8 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_quorums_are_found_however_often_nodes_are_named() -> Result<(), gorums_quorum::ParseError>
-    {
+    fn enumeration_is_complete_despite_repeated_nodes() -> Result<(), gorums_quorum::ParseError> {
         let some = "choose(3, [a & b | c & d, a & d | b & e, c & e | f & a, e & f | b & c])";
         let often: Vec<String> = (0..4).map(|node| format!("({some} | {node})")).collect();
         let rule: Quorums<String> = often.join(" & ").parse()?;
@@ -150,13 +159,13 @@ mod tests {
     }
 
     #[test]
-    fn of_too_many_quorums_some_have_each_node() {
+    fn truncated_enumeration_covers_every_node() {
         let majority = Quorums::majority(0..40);
         let sets = enumerate(&majority, majority.universe(), 200);
         assert_eq!((sets.sets.len(), sets.is_complete), (200, false));
         assert!(sets.sets.iter().all(|set| majority.is_quorum(set)));
         let with = |node| sets.sets.iter().filter(|set| set.contains(node)).count();
-        // The first ones that are enumerated have node 0.
+        // Without balancing, every enumerated quorum would contain node 0.
         assert!(with(0) < 200 && (0..40).all(|node| with(node) > 0));
     }
 }

@@ -1,4 +1,4 @@
-//! Which quorums are used how often.
+//! Strategies and their metrics.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -12,15 +12,15 @@ use crate::{Error, Kind, Metric, Node, ReadFractions, System};
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Choice {
-    /// The nodes that are asked, by their positions in the system's universe.
+    /// The nodes to contact, as positions in the system's universe.
     pub quorum: NodeSet,
-    /// How likely it is to be chosen.
+    /// The probability of choosing this quorum.
     pub probability: f64,
-    /// After how many seconds a quorum has answered.
+    /// The time in seconds until a quorum has replied.
     pub latency: f64,
 }
 
-/// Which quorums are used how often.
+/// A probability distribution over read quorums and one over write quorums.
 ///
 /// ```
 /// use gorums_quorum::{Quorums, ReadWrite};
@@ -37,26 +37,28 @@ pub struct Choice {
 pub struct Strategy<N> {
     universe: Universe<N>,
     nodes: Arc<[Node]>,
-    reads: Used,
-    writes: Used,
+    reads: Distribution,
+    writes: Distribution,
     is_optimal: bool,
 }
 
-/// The quorums of one kind.
+/// The distribution over the read or write quorums.
 #[derive(Clone, Debug)]
-struct Used {
+struct Distribution {
     choices: Vec<Choice>,
-    /// How likely each node is to be asked.
+    /// The probability that each node is contacted.
     asked: Vec<f64>,
 }
 
 impl<N: Ord + Clone + Display> Strategy<N> {
-    /// A strategy that uses quorums as often as their weights say. Positions that no node has do not count.
+    /// Creates a strategy that chooses quorums in proportion to their weights. Positions outside
+    /// the universe are ignored.
     ///
     /// # Errors
     ///
-    /// [`Error::NoQuorum`] if a set is no quorum of its kind, [`Error::Weight`] if a weight is negative or not finite, and
-    /// [`Error::NoWeight`] if none is more than 0.
+    /// * [`Error::NoQuorum`] if a set is not a quorum of its kind.
+    /// * [`Error::Weight`] if a weight is negative or not finite.
+    /// * [`Error::NoWeight`] if no weight is positive.
     pub fn new(
         system: &System<N>,
         reads: impl IntoIterator<Item = (NodeSet, f64)>,
@@ -65,36 +67,38 @@ impl<N: Ord + Clone + Display> Strategy<N> {
         Ok(Self {
             universe: system.universe().clone(),
             nodes: Arc::clone(system.shared_nodes()),
-            reads: Used::new(system, Kind::Read, reads.into_iter().collect())?,
-            writes: Used::new(system, Kind::Write, writes.into_iter().collect())?,
+            reads: Distribution::new(system, Kind::Read, reads.into_iter().collect())?,
+            writes: Distribution::new(system, Kind::Write, writes.into_iter().collect())?,
             is_optimal: false,
         })
     }
 
-    /// The same strategy, of which it is known whether a better one exists.
-    pub(crate) fn known(self, is_optimal: bool) -> Self {
+    /// Records whether the strategy is known to be optimal.
+    pub(crate) fn with_optimality(self, is_optimal: bool) -> Self {
         Self { is_optimal, ..self }
     }
 }
 
 impl<N> Strategy<N> {
-    /// The nodes. Quorums refer to them by their positions.
+    /// Returns the nodes that the quorums' positions refer to.
     pub fn universe(&self) -> &Universe<N> {
         &self.universe
     }
 
-    /// The quorums of this kind.
+    /// Returns the read or write quorums that the strategy uses.
     pub fn choices(&self, kind: Kind) -> &[Choice] {
-        &self.used(kind).choices
+        &self.distribution(kind).choices
     }
 
-    /// Whether it is known that no other strategy is better for the question that it answers. It is not if there were too
-    /// many quorums to look at all, or it was made by hand.
+    /// Returns whether the strategy is known to be optimal for its [`Question`](crate::Question).
+    ///
+    /// This is `false` if there were too many quorums to enumerate, or if the strategy was created
+    /// with [`Strategy::new`].
     pub fn is_optimal(&self) -> bool {
         self.is_optimal
     }
 
-    /// The value of the metric, in its [unit](Metric::unit).
+    /// Returns the value of `metric`, in its [unit](Metric::unit).
     pub fn metric(&self, metric: Metric, reads: &ReadFractions) -> f64 {
         match metric {
             Metric::Load => self.load(reads),
@@ -103,35 +107,36 @@ impl<N> Strategy<N> {
         }
     }
 
-    /// For how many seconds a command keeps the busiest node busy. Of several read fractions, it is the average.
+    /// Returns the seconds that the busiest node spends per command, averaged over the read
+    /// fractions.
     pub fn load(&self, reads: &ReadFractions) -> f64 {
         reads.expected(|fraction| self.load_at(fraction))
     }
 
-    /// How many commands per second can be done until the busiest node is always busy. Of several read fractions, it is the
-    /// average.
+    /// Returns the commands per second at which the busiest node is saturated, averaged over the
+    /// read fractions.
     pub fn capacity(&self, reads: &ReadFractions) -> f64 {
         reads.expected(|fraction| self.load_at(fraction).recip())
     }
 
-    /// After how many seconds a quorum has answered, on average.
+    /// Returns the mean time in seconds until a quorum has replied.
     pub fn latency(&self, reads: &ReadFractions) -> f64 {
         self.average(reads, |choice| choice.latency)
     }
 
-    /// How many nodes a command is sent to, on average.
+    /// Returns the mean number of nodes contacted per command.
     pub fn network(&self, reads: &ReadFractions) -> f64 {
         self.average(reads, |choice| choice.quorum.len() as f64)
     }
 
-    /// For how many seconds a command keeps each node busy, on average.
+    /// Returns the mean time in seconds that each node spends per command.
     pub fn node_loads(&self, reads: &ReadFractions) -> Vec<f64> {
         let nodes = 0..self.nodes.len();
         let load = |node| reads.expected(|fraction| self.node_load(node, fraction));
         nodes.map(load).collect()
     }
 
-    /// For which part of the time each node is busy if as many commands are done as can be, on average.
+    /// Returns the mean fraction of time that each node is busy when the system runs at capacity.
     pub fn utilizations(&self, reads: &ReadFractions) -> Vec<f64> {
         let nodes = 0..self.nodes.len();
         let busy = |node, fraction| self.node_load(node, fraction) / self.load_at(fraction);
@@ -140,7 +145,8 @@ impl<N> Strategy<N> {
             .collect()
     }
 
-    /// How many commands per second each node gets if as many are done as can be, on average.
+    /// Returns the mean commands per second that each node receives when the system runs at
+    /// capacity.
     pub fn throughputs(&self, reads: &ReadFractions) -> Vec<f64> {
         let asked = self.reads.asked.iter().zip(&self.writes.asked);
         let throughput = |(reads_asked, writes_asked): (&f64, &f64)| {
@@ -152,12 +158,12 @@ impl<N> Strategy<N> {
         asked.map(throughput).collect()
     }
 
-    /// How likely each node is to be asked for a command of this kind.
+    /// Returns the probability that each node is contacted for a command of the given kind.
     pub fn asked(&self, kind: Kind) -> &[f64] {
-        &self.used(kind).asked
+        &self.distribution(kind).asked
     }
 
-    fn used(&self, kind: Kind) -> &Used {
+    fn distribution(&self, kind: Kind) -> &Distribution {
         match kind {
             Kind::Read => &self.reads,
             Kind::Write => &self.writes,
@@ -176,8 +182,8 @@ impl<N> Strategy<N> {
     }
 
     fn average(&self, reads: &ReadFractions, of: impl Fn(&Choice) -> f64) -> f64 {
-        let average = |used: &Used| {
-            let choices = used.choices.iter();
+        let average = |distribution: &Distribution| {
+            let choices = distribution.choices.iter();
             let parts = choices.map(|choice| choice.probability * of(choice));
             parts.sum::<f64>()
         };
@@ -186,7 +192,7 @@ impl<N> Strategy<N> {
     }
 }
 
-impl Used {
+impl Distribution {
     fn new<N: Ord + Clone + Display>(
         system: &System<N>,
         kind: Kind,

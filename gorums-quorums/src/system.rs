@@ -9,7 +9,7 @@ use crate::family::{Family, smallest};
 use crate::sets::{Sets, enumerate};
 use crate::{Kind, Node, Resilience};
 
-/// A quorum system, what its nodes can do, and its enumerated quorums.
+/// A quorum system prepared for analysis, with its nodes' parameters and its enumerated quorums.
 ///
 /// ```
 /// use gorums_quorum::{Quorums, ReadWrite};
@@ -36,13 +36,14 @@ pub struct System<N: Display> {
 }
 
 impl<N: Ord + Clone + Display> System<N> {
-    /// So many quorums of each kind are usually enough.
+    /// An enumeration limit that is sufficient for most systems.
     pub const LIMIT: usize = 10_000;
 
-    /// Enumerates the quorums of a system; `node` tells what a node can do.
+    /// Enumerates the quorums of a system. `node` returns the capacities and latency of each node.
     ///
-    /// At most `limit` quorums of each kind are taken, and fewer if there are so many nodes that it would take longer than
-    /// some seconds. [`is_complete`](Self::is_complete) tells whether these are all.
+    /// At most `limit` read quorums and `limit` write quorums are enumerated. For large systems,
+    /// the limit is lowered to keep the time within a few seconds. Use
+    /// [`is_complete`](Self::is_complete) to check whether all quorums were found.
     pub fn new(quorums: ReadWrite<N>, mut node: impl FnMut(&N) -> Node, limit: usize) -> Self {
         let both = quorums.reads().nodes().iter();
         let both = both.chain(quorums.writes().nodes());
@@ -50,12 +51,13 @@ impl<N: Ord + Clone + Display> System<N> {
         let reads = Family::new(quorums.reads(), &universe, limit);
         let writes = Family::new(quorums.writes(), &universe, limit);
         let (read_dual, write_dual) = (quorums.reads().dual(), quorums.writes().dual());
-        let (blocking_reads, blocking_writes) = match read_dual == *quorums.writes() {
-            true => (writes.minimal.clone(), reads.minimal.clone()),
-            false => (
+        let (blocking_reads, blocking_writes) = if read_dual == *quorums.writes() {
+            (writes.minimal.clone(), reads.minimal.clone())
+        } else {
+            (
                 enumerate(&read_dual, &universe, limit),
                 enumerate(&write_dual, &universe, limit),
-            ),
+            )
         };
         let resilience = Resilience {
             reads: smallest(&read_dual, &blocking_reads).saturating_sub(1),
@@ -75,12 +77,13 @@ impl<N: Ord + Clone + Display> System<N> {
         }
     }
 
-    /// Whether `nodes` include a quorum of this kind.
+    /// Returns whether `nodes` contain a quorum of the given kind.
     pub fn is_quorum(&self, kind: Kind, nodes: &NodeSet) -> bool {
         self.family(kind).is_quorum(nodes)
     }
 
-    /// After how many seconds a quorum has answered, if all of `nodes` are asked; nothing if they include no quorum.
+    /// Returns the seconds until a quorum has replied if all of `nodes` are contacted, or `None` if
+    /// they contain no quorum.
     pub fn latency(&self, kind: Kind, nodes: &NodeSet) -> Option<f64> {
         let mut order: Vec<(f64, usize)> = nodes
             .iter()
@@ -96,24 +99,25 @@ impl<N: Ord + Clone + Display> System<N> {
         Some(latency)
     }
 
-    /// How many nodes the smallest quorum has.
+    /// Returns the size of the smallest quorum.
     pub fn smallest(&self, kind: Kind) -> usize {
         self.family(kind).smallest()
     }
 }
 
 impl<N: Display> System<N> {
-    /// The quorums.
+    /// Returns the read and write quorums.
     pub fn quorums(&self) -> &ReadWrite<N> {
         &self.quorums
     }
 
-    /// The nodes of reads and of writes. Sets of nodes refer to them by their positions.
+    /// Returns the nodes of both the read and the write quorums. Node sets refer to positions in
+    /// this universe.
     pub fn universe(&self) -> &Universe<N> {
         &self.universe
     }
 
-    /// What the nodes can do, in the order of [`universe`](Self::universe).
+    /// Returns each node's capacities and latency, in the order of [`universe`](Self::universe).
     pub fn nodes(&self) -> &[Node] {
         &self.nodes
     }
@@ -122,22 +126,22 @@ impl<N: Display> System<N> {
         &self.nodes
     }
 
-    /// The quorums of this kind that include no smaller one, as far as they were enumerated.
+    /// Returns the enumerated minimal quorums of the given kind.
     pub fn minimal(&self, kind: Kind) -> &[NodeSet] {
         &self.family(kind).minimal.sets
     }
 
-    /// Whether [`minimal`](Self::minimal) has all quorums of this kind that include no smaller one.
+    /// Returns whether [`minimal`](Self::minimal) contains all minimal quorums of the given kind.
     pub fn is_complete(&self, kind: Kind) -> bool {
         self.family(kind).minimal.is_complete
     }
 
-    /// How many failures the system survives.
+    /// Returns the number of failures that the system tolerates.
     pub fn resilience(&self) -> Resilience {
         self.resilience
     }
 
-    /// The sets of nodes that have a node of each quorum of this kind, and include no smaller such set.
+    /// Returns the minimal sets that intersect every quorum of the given kind.
     pub(crate) fn blocking(&self, kind: Kind) -> &Sets {
         match kind {
             Kind::Read => &self.blocking_reads,

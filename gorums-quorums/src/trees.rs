@@ -1,18 +1,18 @@
-//! All quorum systems in which each node is needed in one place.
+//! Enumeration of the quorum systems in which each node appears once.
 
 use std::ops::ControlFlow;
 
-/// A tree of thresholds. Nodes that can do the same are of one class, and not told apart.
+/// A tree of thresholds. Its leaves are classes of interchangeable nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Tree {
-    /// A node of the class.
+    /// A node of the given class.
     Node(usize),
-    /// At least `least` of at least two trees.
-    Choose { least: usize, of: Vec<Tree> },
+    /// A threshold over two or more subtrees.
+    Choose { min: usize, of: Vec<Tree> },
 }
 
 impl Tree {
-    /// How often thresholds are nested.
+    /// Returns the nesting depth.
     pub(crate) fn height(&self) -> usize {
         match self {
             Self::Node(_) => 0,
@@ -20,85 +20,96 @@ impl Tree {
         }
     }
 
-    /// How many nodes the smallest quorum has.
+    /// Returns the size of the smallest quorum.
     pub(crate) fn smallest(&self) -> usize {
-        self.sum_of_smallest(|least, _| least)
+        self.sum_of_smallest(|min, _| min)
     }
 
-    /// How many nodes the smallest quorum of the dual has.
+    /// Returns the size of the dual's smallest quorum.
     pub(crate) fn smallest_of_dual(&self) -> usize {
-        self.sum_of_smallest(|least, of| of + 1 - least)
+        self.sum_of_smallest(|min, of| of + 1 - min)
     }
 
     fn sum_of_smallest(&self, needed: fn(usize, usize) -> usize) -> usize {
         match self {
             Self::Node(_) => 1,
-            Self::Choose { least, of } => {
+            Self::Choose { min, of } => {
                 let sizes = of.iter().map(|tree| tree.sum_of_smallest(needed));
                 let mut sizes: Vec<usize> = sizes.collect();
                 sizes.sort_unstable();
-                sizes.iter().take(needed(*least, of.len())).sum()
+                sizes.iter().take(needed(*min, of.len())).sum()
             }
         }
     }
 
     fn is_any(&self) -> bool {
-        matches!(self, Self::Choose { least: 1, .. })
+        matches!(self, Self::Choose { min: 1, .. })
     }
 
     fn is_all(&self) -> bool {
-        matches!(self, Self::Choose { least, of } if *least == of.len())
+        matches!(self, Self::Choose { min, of } if *min == of.len())
     }
 }
 
 type Visit<'a> = dyn FnMut(&Tree) -> ControlFlow<()> + 'a;
 
-/// The enumeration of trees.
+/// An enumerator of trees.
 pub(crate) struct Trees<'a> {
-    /// Whether to end the enumeration.
-    pub(crate) is_over: &'a dyn Fn() -> bool,
+    /// Returns whether to stop the enumeration early.
+    pub(crate) should_stop: &'a dyn Fn() -> bool,
 }
 
 impl Trees<'_> {
-    /// Visits each tree over as many nodes of each class as `bag` has, once, with the least nested trees first. Trees that
-    /// have the same quorums are one.
-    pub(crate) fn each(&self, bag: &[usize], visit: &mut Visit<'_>) -> ControlFlow<()> {
-        let nodes: usize = bag.iter().sum();
+    /// Visits every tree with `class_sizes[i]` nodes of class `i`, in order of height. Trees with
+    /// the same quorums are visited only once.
+    pub(crate) fn for_each(&self, class_sizes: &[usize], visit: &mut Visit<'_>) -> ControlFlow<()> {
+        let nodes: usize = class_sizes.iter().sum();
         for height in 0..nodes.max(1) {
-            self.up_to(bag, height, &mut |tree| match tree.height() == height {
-                true => visit(tree),
-                false => ControlFlow::Continue(()),
+            self.up_to(class_sizes, height, &mut |tree| {
+                if tree.height() == height {
+                    visit(tree)
+                } else {
+                    ControlFlow::Continue(())
+                }
             })?;
         }
         ControlFlow::Continue(())
     }
 
-    /// Visits the trees that are not higher.
-    fn up_to(&self, bag: &[usize], height: usize, visit: &mut Visit<'_>) -> ControlFlow<()> {
-        if (self.is_over)() {
+    /// Visits the trees of at most the given height.
+    fn up_to(
+        &self,
+        class_sizes: &[usize],
+        height: usize,
+        visit: &mut Visit<'_>,
+    ) -> ControlFlow<()> {
+        if (self.should_stop)() {
             return ControlFlow::Break(());
         }
-        let nodes: usize = bag.iter().sum();
+        let nodes: usize = class_sizes.iter().sum();
         match (nodes, height) {
             (0, _) => ControlFlow::Continue(()),
             (1, _) => {
-                let class = bag.iter().position(|&count| count > 0);
+                let class = class_sizes.iter().position(|&count| count > 0);
                 visit(&Tree::Node(class.unwrap_or_default()))
             }
             (_, 0) => ControlFlow::Continue(()),
-            // Only nodes are low enough.
+            // At height 1, all children are leaves.
             (_, 1) => {
-                let classes = bag.iter().enumerate().rev();
+                let classes = class_sizes.iter().enumerate().rev();
                 let of = classes.flat_map(|(class, &count)| vec![Tree::Node(class); count]);
-                chosen(&of.collect::<Vec<_>>(), visit)
+                visit_thresholds(&of.collect::<Vec<_>>(), visit)
             }
-            _ => self.partitions(&mut bag.to_vec(), None, &mut Vec::new(), &mut |parts| {
-                self.products(parts, height - 1, &mut Vec::new(), visit)
-            }),
+            _ => self.partitions(
+                &mut class_sizes.to_vec(),
+                None,
+                &mut Vec::new(),
+                &mut |parts| self.products(parts, height - 1, &mut Vec::new(), visit),
+            ),
         }
     }
 
-    /// Visits each split of `rest` into two or more parts, the greatest first.
+    /// Visits each partition of `rest` into two or more parts, with the parts in descending order.
     fn partitions(
         &self,
         rest: &mut Vec<usize>,
@@ -109,7 +120,8 @@ impl Trees<'_> {
         let Some(first) = rest.iter().position(|&count| count > 0) else {
             return visit(parts);
         };
-        // It has a node of the first class that is left, or a later part would be greater.
+        // The part must contain a node of the first remaining class, or a later part would be
+        // greater.
         let mut part = vec![0; rest.len()];
         part[first] = 1;
         loop {
@@ -119,7 +131,7 @@ impl Trees<'_> {
                 parts.push(part.clone());
                 self.partitions(rest, Some(&part), parts, visit)?;
                 parts.pop();
-                give(rest, &part);
+                put_back(rest, &part);
             }
             if !advance(&mut part, rest, first) {
                 return ControlFlow::Continue(());
@@ -127,7 +139,8 @@ impl Trees<'_> {
         }
     }
 
-    /// Visits each choice of a tree for each part. Of equal parts, the trees are in ascending order.
+    /// Visits each combination of one tree per part. To avoid duplicates, the trees of equal parts
+    /// are in ascending order.
     fn products(
         &self,
         parts: &[Vec<usize>],
@@ -137,14 +150,15 @@ impl Trees<'_> {
     ) -> ControlFlow<()> {
         let at = trees.len();
         let Some(part) = parts.get(at) else {
-            return chosen(trees, visit);
+            return visit_thresholds(trees, visit);
         };
         let is_same = at > 0 && parts[at - 1] == *part;
         self.up_to(part, height, &mut |tree| {
             if is_same && trees.last().is_some_and(|last| tree < last) {
-                return match (self.is_over)() {
-                    true => ControlFlow::Break(()),
-                    false => ControlFlow::Continue(()),
+                return if (self.should_stop)() {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
                 };
             }
             trees.push(tree.clone());
@@ -155,14 +169,15 @@ impl Trees<'_> {
     }
 }
 
-/// Visits each threshold of the trees. `a | (b | c)` is left out, as it is the same as `a | b | c`; so is `a & (b & c)`.
-fn chosen(of: &[Tree], visit: &mut Visit<'_>) -> ControlFlow<()> {
-    for least in 1..=of.len() {
-        let is_flatter = (least == 1 && of.iter().any(Tree::is_any))
-            || (least == of.len() && of.iter().any(Tree::is_all));
-        if !is_flatter {
+/// Visits each threshold over the given subtrees. Skips `a | (b | c)` and `a & (b & c)`, which
+/// equal their flattened forms.
+fn visit_thresholds(of: &[Tree], visit: &mut Visit<'_>) -> ControlFlow<()> {
+    for min in 1..=of.len() {
+        let can_flatten = (min == 1 && of.iter().any(Tree::is_any))
+            || (min == of.len() && of.iter().any(Tree::is_all));
+        if !can_flatten {
             let of = of.to_vec();
-            visit(&Tree::Choose { least, of })?;
+            visit(&Tree::Choose { min, of })?;
         }
     }
     ControlFlow::Continue(())
@@ -174,16 +189,17 @@ fn take(rest: &mut [usize], part: &[usize]) {
     }
 }
 
-fn give(rest: &mut [usize], part: &[usize]) {
+fn put_back(rest: &mut [usize], part: &[usize]) {
     for (rest, part) in rest.iter_mut().zip(part) {
         *rest += part;
     }
 }
 
-/// The next part of `most`, with at least one of the class `first`. Returns whether there is one.
-fn advance(part: &mut [usize], most: &[usize], first: usize) -> bool {
+/// Advances `part` to the next sub-multiset of `max` that has a node of class `first`. Returns
+/// `false` if there is none.
+fn advance(part: &mut [usize], max: &[usize], first: usize) -> bool {
     for class in (first..part.len()).rev() {
-        if part[class] < most[class] {
+        if part[class] < max[class] {
             part[class] += 1;
             return true;
         }
@@ -198,10 +214,13 @@ mod tests {
 
     use super::*;
 
-    fn all(bag: &[usize]) -> Vec<Tree> {
+    fn all(class_sizes: &[usize]) -> Vec<Tree> {
         let mut trees = Vec::new();
         let never = || false;
-        let end = Trees { is_over: &never }.each(bag, &mut |tree| {
+        let end = Trees {
+            should_stop: &never,
+        }
+        .for_each(class_sizes, &mut |tree| {
             trees.push(tree.clone());
             ControlFlow::Continue(())
         });
@@ -209,13 +228,13 @@ mod tests {
         trees
     }
 
-    /// Which sets of nodes are quorums, as bits. The nodes of a class get ascending numbers.
+    /// Returns the truth table of a tree that has one node per class.
     fn quorums(tree: &Tree, nodes: usize) -> Vec<bool> {
         fn holds(tree: &Tree, set: usize) -> bool {
             match tree {
                 Tree::Node(node) => set >> node & 1 == 1,
-                Tree::Choose { least, of } => {
-                    of.iter().filter(|tree| holds(tree, set)).count() >= *least
+                Tree::Choose { min, of } => {
+                    of.iter().filter(|tree| holds(tree, set)).count() >= *min
                 }
             }
         }
@@ -232,8 +251,8 @@ mod tests {
     }
 
     #[test]
-    fn nodes_that_can_do_the_same_are_not_told_apart() {
-        // All three; two; one; `a | b & c` and `a & (b | c)`.
+    fn interchangeable_nodes_yield_no_duplicate_trees() {
+        // The thresholds 1, 2 and 3, plus `a | b & c` and `a & (b | c)`.
         assert_eq!(all(&[3]).len(), 5);
         let trees = all(&[2, 2]);
         let distinct: BTreeSet<_> = trees.iter().collect();
@@ -241,15 +260,18 @@ mod tests {
     }
 
     #[test]
-    fn low_trees_come_first() {
+    fn trees_are_ordered_by_height() {
         let heights: Vec<usize> = all(&[1; 5]).iter().map(Tree::height).collect();
         assert!(heights.is_sorted());
     }
 
     #[test]
-    fn an_enumeration_ends_when_it_is_over() {
-        let over = || true;
-        let end = Trees { is_over: &over }.each(&[1; 40], &mut |_| ControlFlow::Continue(()));
+    fn enumeration_stops_on_request() {
+        let always = || true;
+        let end = Trees {
+            should_stop: &always,
+        }
+        .for_each(&[1; 40], &mut |_| ControlFlow::Continue(()));
         assert!(end.is_break());
     }
 }

@@ -1,4 +1,4 @@
-//! The command line: what it prints, and its exit codes.
+//! Output and exit codes of the command-line tool.
 
 use std::error::Error;
 use std::process::{Command, Output};
@@ -12,8 +12,8 @@ fn run(args: &[&str]) -> Result<Output, std::io::Error> {
         .output()
 }
 
-/// What is printed on success.
-fn printed(args: &[&str]) -> Result<String, Box<dyn Error>> {
+/// Runs a command that must succeed and returns its stdout.
+fn run_ok(args: &[&str]) -> Result<String, Box<dyn Error>> {
     let output = run(args)?;
     let errors = String::from_utf8(output.stderr)?;
     assert_eq!(
@@ -24,8 +24,8 @@ fn printed(args: &[&str]) -> Result<String, Box<dyn Error>> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-/// The exit code and the error.
-fn refused(args: &[&str]) -> Result<(Option<i32>, String), Box<dyn Error>> {
+/// Runs a command that must fail and returns its exit code and stderr.
+fn run_err(args: &[&str]) -> Result<(Option<i32>, String), Box<dyn Error>> {
     let output = run(args)?;
     assert!(output.stdout.is_empty(), "{args:?}");
     Ok((output.status.code(), String::from_utf8(output.stderr)?))
@@ -53,7 +53,7 @@ probability  latency, s  read quorum
      0.5000           1  d e f
 
 ";
-    let text = printed(&["analyze", "a*b*c + d*e*f", "--reads", "0.25"])?;
+    let text = run_ok(&["analyze", "a*b*c + d*e*f", "--reads", "0.25"])?;
     assert!(text.starts_with(expected), "{text}");
     let busy =
         "a           1         1           1    0.375  16.7%            100.0%           1\n";
@@ -66,7 +66,7 @@ fn nodes_are_described_by_name() -> Outcome {
     let grid = "a*b*c + d*e*f";
     let nodes = ["--node", "a,c,e:10000/1000", "--node", "b,d,f:5000/500"];
     for (reads, capacity) in [("1", "10000"), ("0.5", "3913.04"), ("0", "2000")] {
-        let text = printed(&[&["analyze", grid, "--reads", reads], &nodes[..]].concat())?;
+        let text = run_ok(&[&["analyze", grid, "--reads", reads], &nodes[..]].concat())?;
         assert!(
             text.contains(&format!("{capacity}  commands per s")),
             "{text}"
@@ -83,14 +83,14 @@ fn nodes_are_described_by_name() -> Outcome {
         "1/1500",
     ];
     let args: Vec<&str> = latency.into_iter().chain(nodes).chain(latencies).collect();
-    assert!(printed(&args)?.contains("3.66667  s\n"));
+    assert!(run_ok(&args)?.contains("3.66667  s\n"));
     Ok(())
 }
 
 #[test]
-fn defaults_are_for_nodes_without_a_description() -> Outcome {
+fn defaults_apply_to_unlisted_nodes() -> Outcome {
     let args = "analyze a*b+c*d --capacity 50 --latency 0.5 --node a,b:100 --reads 1";
-    let text = printed(&args.split(' ').collect::<Vec<_>>())?;
+    let text = run_ok(&args.split(' ').collect::<Vec<_>>())?;
     assert!(
         text.contains("capacity         150  commands per s\n"),
         "{text}"
@@ -100,8 +100,8 @@ fn defaults_are_for_nodes_without_a_description() -> Outcome {
 }
 
 #[test]
-fn json_has_all_that_is_printed() -> Outcome {
-    let json = printed(&["analyze", "a*b + b*c + a*c", "--reads", "1=1,0=0", "--json"])?;
+fn json_contains_the_full_report() -> Outcome {
+    let json = run_ok(&["analyze", "a*b + b*c + a*c", "--reads", "1=1,0=0", "--json"])?;
     let json: serde_json::Value = serde_json::from_str(&json)?;
     assert_eq!(
         json["strategy"]["capacity"]
@@ -127,8 +127,8 @@ fn json_has_all_that_is_printed() -> Outcome {
 fn a_plot_shows_the_load_by_the_read_fraction() -> Outcome {
     let directory = tempfile::tempdir()?;
     let path = directory.path().join("load.svg");
-    let file = path.to_str().ok_or("a path that is no text")?;
-    printed(&["analyze", "a*b + c*d", "--svg", file])?;
+    let file = path.to_str().ok_or("non-UTF-8 path")?;
+    run_ok(&["analyze", "a*b + c*d", "--svg", file])?;
     let svg = std::fs::read_to_string(&path)?;
     for text in [
         "load by read fraction",
@@ -141,38 +141,43 @@ fn a_plot_shows_the_load_by_the_read_fraction() -> Outcome {
         assert!(svg.contains(color), "{color}");
     }
     let missing = directory.path().join("none").join("load.svg");
-    let (code, error) = refused(&["analyze", "a", "--svg", missing.to_str().ok_or("no text")?])?;
+    let (code, error) = run_err(&[
+        "analyze",
+        "a",
+        "--svg",
+        missing.to_str().ok_or("non-UTF-8 path")?,
+    ])?;
     assert_eq!(code, Some(1));
     assert!(
-        error.starts_with("error: the plot was not written: "),
+        error.starts_with("error: failed to write the plot: "),
         "{error}"
     );
     Ok(())
 }
 
 #[test]
-fn a_bad_expression_is_pointed_at() -> Outcome {
+fn parse_errors_show_a_caret() -> Outcome {
     let expected = "\
-error: the reads are no quorum system: expected a node, a function or `(`, and found `)`
+error: invalid expression for reads: expected a node, a function or `(`, found `)`
   a & (b | )
            ^
 ";
     assert_eq!(
-        refused(&["analyze", "a & (b | )"])?,
+        run_err(&["analyze", "a & (b | )"])?,
         (Some(2), expected.into())
     );
-    let (code, error) = refused(&["analyze", "a", "--writes", "b c"])?;
+    let (code, error) = run_err(&["analyze", "a", "--writes", "b c"])?;
     assert_eq!(code, Some(2));
     assert!(
-        error.starts_with("error: the writes are no quorum system: "),
+        error.starts_with("error: invalid expression for writes: "),
         "{error}"
     );
     Ok(())
 }
 
 #[test]
-fn reads_and_writes_that_do_not_meet_are_refused() -> Outcome {
-    let (code, error) = refused(&["analyze", "a+b", "--writes", "b+c"])?;
+fn disjoint_read_and_write_quorums_are_rejected() -> Outcome {
+    let (code, error) = run_err(&["analyze", "a+b", "--writes", "b+c"])?;
     assert_eq!(code, Some(2));
     assert!(
         error.contains("the quorums {a} and {c} have no node in common"),
@@ -182,35 +187,41 @@ fn reads_and_writes_that_do_not_meet_are_refused() -> Outcome {
 }
 
 #[test]
-fn input_that_cannot_be_is_refused_with_what_to_do() -> Outcome {
+fn invalid_input_is_rejected_with_a_remedy() -> Outcome {
     for (args, expected) in [
         (
             "--capacity 0",
-            "a read capacity of 0: give a number of commands per second from 1e-9 to 1e15",
+            "invalid read capacity 0: expected 1e-9 to 1e15 commands per second",
         ),
-        ("--capacity 1/-1", "a write capacity of -1: "),
-        ("--node a:NaN", "node a: a read capacity of NaN: "),
+        ("--capacity 1/-1", "invalid write capacity -1: "),
+        ("--node a:NaN", "node a: invalid read capacity NaN: "),
         (
             "--node a@-1",
-            "node a: a latency of -1: give a number of seconds from 0 to 1e9",
+            "node a: invalid latency -1: expected 0 to 1e9 seconds",
         ),
-        ("--latency inf", "a latency of inf: "),
-        ("--node c:1", "there is no node c: the nodes are a, b"),
+        ("--latency inf", "invalid latency inf: "),
+        ("--node c:1", "unknown node c: the nodes are a, b"),
         (
             "--node a:x",
-            "`x` is no number; write NAME,NAME:CAPACITY@LATENCY",
+            "`x` is not a number; write NAME,NAME:CAPACITY@LATENCY",
         ),
         (
             "--reads 1.5",
-            "a read fraction of 1.5: it has to be from 0 (only writes) to 1 (only reads)",
+            "invalid read fraction 1.5: expected 0 (only writes) to 1 (only reads)",
         ),
-        ("--reads -0.5", "a read fraction of -0.5: "),
-        ("--reads 0.5=-1", "a weight of -1: "),
-        ("--reads 0.5=0", "no read fraction has a weight"),
-        ("--reads a*b", "`a*b` is no read fraction: give one as 0.75"),
-        ("--max-load 1/0", "it has to be finite and not negative"),
-        ("--max-latency -1", "it has to be finite and not negative"),
-        ("--limit 0", "it has to be from 1 to 100000"),
+        ("--reads -0.5", "invalid read fraction -0.5: "),
+        ("--reads 0.5=-1", "invalid weight -1: "),
+        (
+            "--reads 0.5=0",
+            "at least one read fraction must have a weight",
+        ),
+        (
+            "--reads a*b",
+            "invalid read fraction `a*b`: expected a number such as 0.75",
+        ),
+        ("--max-load 1/0", "it must be finite and not negative"),
+        ("--max-latency -1", "it must be finite and not negative"),
+        ("--limit 0", "it must be from 1 to 100000"),
         ("--failures -1", "unexpected argument"),
         (
             "--optimize speed",
@@ -221,27 +232,27 @@ fn input_that_cannot_be_is_refused_with_what_to_do() -> Outcome {
             .into_iter()
             .chain(args.split(' '))
             .collect();
-        let (code, error) = refused(&args)?;
+        let (code, error) = run_err(&args)?;
         assert_eq!(code, Some(2), "{args:?}: {error}");
         assert!(error.contains(expected), "{args:?}: {error}");
     }
-    assert_eq!(refused(&["analyze"])?.0, Some(2));
-    assert_eq!(refused(&["search"])?.0, Some(2));
-    assert_eq!(refused(&["search", "a b"])?.0, Some(2));
-    assert_eq!(refused(&["search", "a", "--time-limit", "-1"])?.0, Some(2));
+    assert_eq!(run_err(&["analyze"])?.0, Some(2));
+    assert_eq!(run_err(&["search"])?.0, Some(2));
+    assert_eq!(run_err(&["search", "a b"])?.0, Some(2));
+    assert_eq!(run_err(&["search", "a", "--time-limit", "-1"])?.0, Some(2));
     Ok(())
 }
 
 #[test]
-fn a_question_without_an_answer_says_what_is_in_the_way() -> Outcome {
+fn infeasible_problems_name_the_violated_constraint() -> Outcome {
     for (args, expected) in [
         (
             "a+b --max-latency 0.5",
-            "no strategy has a latency of at most 0.5 s: the least latency is 1 s",
+            "no strategy has a latency of at most 0.5 s: the minimum latency is 1 s",
         ),
         (
             "a*b+c*d --optimize network --max-load 0.1",
-            "no strategy has a load of at most 0.1 s per command: the least load is 0.5 s per command",
+            "no strategy has a load of at most 0.1 s per command: the minimum load is 0.5 s per command",
         ),
         (
             "a*b -f 1",
@@ -249,10 +260,11 @@ fn a_question_without_an_answer_says_what_is_in_the_way() -> Outcome {
         ),
     ] {
         let args: Vec<&str> = std::iter::once("analyze").chain(args.split(' ')).collect();
-        assert_eq!(refused(&args)?, (Some(1), format!("error: {expected}\n")));
+        assert_eq!(run_err(&args)?, (Some(1), format!("error: {expected}\n")));
     }
-    let (code, error) = refused(&["search", "a", "b", "--resilience", "2"])?;
-    let expected = "error: none of all 2 systems is an answer; none of them is resilient enough\n";
+    let (code, error) = run_err(&["search", "a", "b", "--resilience", "2"])?;
+    let expected = "error: none of the 2 possible systems meets the requirements; none of them is \
+                    resilient enough\n";
     assert_eq!((code, error.as_str()), (Some(1), expected));
     Ok(())
 }
@@ -265,9 +277,9 @@ fn a_search_says_whether_it_is_complete() -> Outcome {
         "c:10000/1000@3",
         "d:5000/500@4",
     ];
-    let text = printed(&[&["search"], &nodes[..], &["--resilience", "1"]].concat())?;
+    let text = run_ok(&[&["search"], &nodes[..], &["--resilience", "1"]].concat())?;
     assert!(
-        text.starts_with("the best of all 74 systems in which each node has one place\n"),
+        text.starts_with("the best of all 74 systems in which each node appears once\n"),
         "{text}"
     );
     assert!(!text.contains("note:"), "{text}");
@@ -276,7 +288,7 @@ fn a_search_says_whether_it_is_complete() -> Outcome {
     let mut args = vec!["search", "--time-limit", "0.5"];
     args.extend(names.iter().map(String::as_str));
     let start = Instant::now();
-    let text = printed(&args)?;
+    let text = run_ok(&args)?;
     assert!(start.elapsed() < Duration::from_secs(10));
     assert!(text.starts_with("the best of the first "), "{text}");
     assert!(
@@ -287,8 +299,8 @@ fn a_search_says_whether_it_is_complete() -> Outcome {
 }
 
 #[test]
-fn what_is_cut_is_said() -> Outcome {
-    let text = printed(&["analyze", "majority([a,b,c,d,e,f,g,h,i])", "--limit", "20"])?;
+fn truncated_enumeration_is_reported() -> Outcome {
+    let text = run_ok(&["analyze", "majority([a,b,c,d,e,f,g,h,i])", "--limit", "20"])?;
     assert!(
         text.contains("note: there are more than 20 read quorums; the others were not looked at"),
         "{text}"
@@ -301,17 +313,16 @@ fn what_is_cut_is_said() -> Outcome {
 }
 
 #[test]
-fn huge_expressions_are_refused_or_answered_soon() -> Outcome {
+fn huge_expressions_are_rejected_or_analysed_quickly() -> Outcome {
     let start = Instant::now();
-    let (code, error) = refused(&["analyze", &"a+".repeat(50_000)])?;
+    let (code, error) = run_err(&["analyze", &"a+".repeat(50_000)])?;
     assert_eq!(code, Some(2));
-    let expected =
-        "error: the expression of the reads has 100000 characters; at most 10000 are read\n";
+    let expected = "error: the expression for reads has 100000 characters; the maximum is 10000\n";
     assert_eq!(error, expected);
-    let (code, _) = refused(&["analyze", &"(".repeat(10_000)])?;
+    let (code, _) = run_err(&["analyze", &"(".repeat(10_000)])?;
     assert_eq!(code, Some(2));
     let names: Vec<String> = (0..1_000).map(|node| format!("n{node}")).collect();
-    let text = printed(&["analyze", &format!("majority([{}])", names.join(","))])?;
+    let text = run_ok(&["analyze", &format!("majority([{}])", names.join(","))])?;
     assert!(
         text.contains("note: the strategy may not be optimal"),
         "{text}"
@@ -321,9 +332,9 @@ fn huge_expressions_are_refused_or_answered_soon() -> Outcome {
 }
 
 #[test]
-fn twelve_nodes_are_analysed_soon() -> Outcome {
+fn twelve_nodes_are_analysed_quickly() -> Outcome {
     // In a release build, each takes less than a second.
-    let most = Duration::from_secs(if cfg!(debug_assertions) { 20 } else { 1 });
+    let time_limit = Duration::from_secs(if cfg!(debug_assertions) { 20 } else { 1 });
     let majority = "majority([a, b, c, d, e, f, g, h, i, j, k, l])";
     let grid = "a*b*c*d + e*f*g*h + i*j*k*l";
     for expression in [majority, grid] {
@@ -339,16 +350,16 @@ fn twelve_nodes_are_analysed_soon() -> Outcome {
                 "--reads",
                 "0.1=1,0.9=2",
             ];
-            assert!(!printed(&args)?.contains("note:"));
-            assert!(start.elapsed() < most, "{expression}, f = {f}");
+            assert!(!run_ok(&args)?.contains("note:"));
+            assert!(start.elapsed() < time_limit, "{expression}, f = {f}");
         }
     }
     Ok(())
 }
 
 #[test]
-fn the_help_tells_what_can_be_said() -> Outcome {
-    let help = printed(&["analyze", "--help"])?;
+fn help_describes_syntax_options_and_exit_codes() -> Outcome {
+    let help = run_ok(&["analyze", "--help"])?;
     for text in [
         "choose(2, [a, b & c, d])",
         "--max-latency <SECONDS>",
@@ -357,7 +368,7 @@ fn the_help_tells_what_can_be_said() -> Outcome {
     ] {
         assert!(help.contains(text), "{text}");
     }
-    assert!(printed(&["search", "--help"])?.contains("--time-limit <SECONDS>"));
-    assert!(printed(&["--help"])?.contains("how many commands per second can be done"));
+    assert!(run_ok(&["search", "--help"])?.contains("--time-limit <SECONDS>"));
+    assert!(run_ok(&["--help"])?.contains("at which the busiest node is saturated"));
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The commands in the documentation print what it shows.
+//! Checks that the commands in the documentation produce the output shown there.
 
 use std::error::Error;
 use std::fs;
@@ -7,22 +7,22 @@ use std::process::Command;
 
 type Outcome = Result<(), Box<dyn Error>>;
 
-/// The commands of a page, each with the output that is shown after it.
-fn shown(page: &str) -> Result<Vec<(&str, &str)>, String> {
-    let mut shown = Vec::new();
+/// Extracts each command of a page together with its documented output.
+fn examples(page: &str) -> Result<Vec<(&str, &str)>, String> {
+    let mut examples = Vec::new();
     let mut rest = page;
     while let Some((_, block)) = rest.split_once("```sh\ngorums-quorums ") {
         let (command, after) = block.split_once("\n```\n").ok_or("a block has no end")?;
         let output = after.trim_start().strip_prefix("```text\n");
         let output = output.and_then(|output| output.split_once("```"));
         let (output, after) = output.ok_or_else(|| format!("no output of: {command}"))?;
-        shown.push((command, output));
+        examples.push((command, output));
         rest = after;
     }
-    Ok(shown)
+    Ok(examples)
 }
 
-/// The text without whitespace at the ends of its lines, and at its end.
+/// Removes trailing whitespace from each line and from the whole text.
 fn trimmed(text: &str) -> String {
     let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
     lines.join("\n").trim_end().to_string()
@@ -30,9 +30,9 @@ fn trimmed(text: &str) -> String {
 
 /// Runs the commands of a page.
 fn check(page: &str) -> Outcome {
-    let shown = shown(page)?;
-    assert!(!shown.is_empty(), "there is no command");
-    for (command, output) in shown {
+    let examples = examples(page)?;
+    assert!(!examples.is_empty(), "there is no command");
+    for (command, output) in examples {
         let run = Command::new(env!("CARGO_BIN_EXE_gorums-quorums"))
             .args(shell_words::split(command)?)
             .output()?;
@@ -47,13 +47,13 @@ fn check(page: &str) -> Outcome {
 }
 
 #[test]
-fn the_readme_shows_what_is_printed() -> Outcome {
+fn readme_output_is_up_to_date() -> Outcome {
     check(include_str!("../README.md"))
 }
 
-/// The page is not in the crate's package.
+/// Skipped in the published package, which does not contain the page.
 #[test]
-fn the_page_on_quorums_shows_what_is_printed() -> Outcome {
+fn quorums_page_output_is_up_to_date() -> Outcome {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/quorums.md");
     if !page.exists() {
         return Ok(());

@@ -1,11 +1,11 @@
-//! Properties of optimal strategies, and bounds of what is looked at.
+//! Properties of optimal strategies, and the limits on enumeration.
 
 use std::error::Error;
 
 use fastrand::Rng;
 use gorums_quorum::{NodeSet, Quorums, ReadWrite};
 use gorums_quorums::{
-    Error as NoAnswer, Kind, Metric, Node, Question, ReadFractions, Search, Strategy, System,
+    Error as AnalysisError, Kind, Metric, Node, Question, ReadFractions, Search, Strategy, System,
 };
 
 type Outcome = Result<(), Box<dyn Error>>;
@@ -23,8 +23,8 @@ fn random_quorums(random: &mut Rng, depth: usize) -> Quorums<u8> {
     chosen.unwrap_or_else(|| Quorums::node(0))
 }
 
-fn random_system(random: &mut Rng) -> Result<System<u8>, NoAnswer> {
-    let nodes: Result<Vec<Node>, NoAnswer> = (0..7)
+fn random_system(random: &mut Rng) -> Result<System<u8>, AnalysisError> {
+    let nodes: Result<Vec<Node>, AnalysisError> = (0..7)
         .map(|_| {
             let (reads, writes) = (random.f64() * 1e4 + 10.0, random.f64() * 1e3 + 10.0);
             Node::with_capacities(reads, writes)?.with_latency(random.f64())
@@ -39,12 +39,12 @@ fn random_system(random: &mut Rng) -> Result<System<u8>, NoAnswer> {
     ))
 }
 
-/// A strategy that uses random quorums, with some nodes more if `f` is more than 0.
+/// Generates a strategy from random quorums, extended until they tolerate `f` failures.
 fn random_strategy(
     random: &mut Rng,
     system: &System<u8>,
     f: usize,
-) -> Result<Strategy<u8>, NoAnswer> {
+) -> Result<Strategy<u8>, AnalysisError> {
     let mut sets = |kind| {
         let sets = (0..4).map(|_| {
             let quorums = system.minimal(kind);
@@ -104,7 +104,7 @@ fn no_strategy_is_better_than_the_optimal_one() -> Outcome {
 }
 
 #[test]
-fn optimal_strategies_survive_failures_and_keep_within_bounds() -> Outcome {
+fn optimal_strategies_tolerate_failures_and_satisfy_bounds() -> Outcome {
     let mut random = Rng::with_seed(5);
     let mut unattainable = 0;
     for _ in 0..200 {
@@ -115,18 +115,18 @@ fn optimal_strategies_survive_failures_and_keep_within_bounds() -> Outcome {
             f,
             ..Question::new(reads.clone())
         };
-        let most = random.f64();
-        question.bounds = question.bounds.with(Metric::Latency, most)?;
+        let max = random.f64();
+        question.bounds = question.bounds.with(Metric::Latency, max)?;
         match question.best(&system) {
             Ok(best) => {
-                assert!(best.latency(&reads) <= most * (1.0 + 1e-6));
+                assert!(best.latency(&reads) <= max * (1.0 + 1e-6));
                 for kind in [Kind::Read, Kind::Write] {
                     let mut choices = best.choices(kind).iter();
                     assert!(choices.all(|choice| survives(&system, kind, &choice.quorum, f)));
                 }
             }
-            Err(NoAnswer::Unattainable { metric, least, .. }) => {
-                assert!(metric == Metric::Latency && least > most);
+            Err(AnalysisError::Unattainable { metric, least, .. }) => {
+                assert!(metric == Metric::Latency && least > max);
                 unattainable += 1;
             }
             Err(error) => return Err(error.into()),
@@ -137,8 +137,8 @@ fn optimal_strategies_survive_failures_and_keep_within_bounds() -> Outcome {
 }
 
 #[test]
-fn nodes_that_survive_nothing_may_still_answer_first() -> Outcome {
-    // Of a 1-resilient quorum of a, c and d, the quorum of a and b is no part.
+fn extra_nodes_are_contacted_to_reduce_latency() -> Outcome {
+    // The minimal 1-resilient set {a, c, d} does not contain the fast quorum {a, b}.
     let reads: Quorums<char> = "choose(2, [a, c, d]) | a & b".parse()?;
     let node = |&name: &char| {
         let latency = if "ab".contains(name) { 1.0 } else { 9.0 };
@@ -176,23 +176,23 @@ fn ties_are_broken_by_the_load() -> Outcome {
 }
 
 #[test]
-fn capacities_may_differ_a_lot() -> Outcome {
+fn capacities_can_span_many_orders_of_magnitude() -> Outcome {
     let node = |&name: &u32| Node::with_capacity(10_f64.powi(name as i32)).unwrap_or_default();
     let system = System::new(ReadWrite::of_reads(Quorums::majority(0..9)), node, 1_000);
     let reads = ReadFractions::always(0.5)?;
     let capacity = Question::new(reads.clone()).best(&system)?.capacity(&reads);
-    // The five fastest nodes do it nearly alone, at the pace of the slowest of them.
+    // The five fastest nodes serve nearly all commands, limited by the slowest of them.
     assert!((1e4..1.2e4).contains(&capacity), "{capacity}");
     Ok(())
 }
 
 #[test]
-fn extreme_numbers_have_an_answer_or_an_error() -> Outcome {
+fn extreme_inputs_yield_finite_results_or_an_error() -> Outcome {
     let mut random = Rng::with_seed(11);
     let mut answers = 0;
     for _ in 0..100 {
-        let mut extreme = |least: i32, most: i32| 10_f64.powi(random.i32(least..=most));
-        let nodes: Result<Vec<Node>, NoAnswer> = (0..7)
+        let mut extreme = |least: i32, max: i32| 10_f64.powi(random.i32(least..=max));
+        let nodes: Result<Vec<Node>, AnalysisError> = (0..7)
             .map(|_| {
                 let node = Node::with_capacities(extreme(-9, 15), extreme(-9, 15))?;
                 node.with_latency(extreme(-300, 9))
@@ -206,8 +206,8 @@ fn extreme_numbers_have_an_answer_or_an_error() -> Outcome {
                 optimize,
                 ..Question::new(ReadFractions::always(random.f64())?)
             };
-            let most = 10_f64.powi(random.i32(-12..=12));
-            question.bounds = question.bounds.with(Metric::Load, most)?;
+            let max = 10_f64.powi(random.i32(-12..=12));
+            question.bounds = question.bounds.with(Metric::Load, max)?;
             if let Ok(best) = question.best(&system) {
                 answers += 1;
                 let values = Metric::ALL.map(|metric| best.metric(metric, &question.reads));
@@ -220,7 +220,7 @@ fn extreme_numbers_have_an_answer_or_an_error() -> Outcome {
 }
 
 #[test]
-fn of_too_many_quorums_a_good_strategy_is_found() -> Outcome {
+fn truncated_enumeration_yields_a_near_optimal_strategy() -> Outcome {
     let system = System::new(
         ReadWrite::of_reads(Quorums::majority(0..101)),
         |_| Node::default(),
@@ -237,7 +237,7 @@ fn of_too_many_quorums_a_good_strategy_is_found() -> Outcome {
         ..Question::new(reads)
     }
     .best(&system);
-    assert!(matches!(error, Err(NoAnswer::TooLarge { f: 1, .. })));
+    assert!(matches!(error, Err(AnalysisError::TooLarge { f: 1, .. })));
     Ok(())
 }
 
@@ -249,7 +249,7 @@ fn systems_without_quorums_have_no_strategy() -> Outcome {
         10,
     );
     let best = Question::new(ReadFractions::always(0.5)?).best(&none);
-    assert!(matches!(best, Err(NoAnswer::Empty { .. })));
+    assert!(matches!(best, Err(AnalysisError::Empty { .. })));
     Ok(())
 }
 
@@ -277,7 +277,7 @@ fn search(question: Question) -> Search {
 }
 
 #[test]
-fn a_search_tells_its_progress() -> Outcome {
+fn search_reports_progress() -> Outcome {
     let mut seen = Vec::new();
     let question = Question::new(ReadFractions::always(0.5)?);
     let nodes = ["a", "b", "c"].map(|name| (name, Node::default()));
@@ -288,13 +288,14 @@ fn a_search_tells_its_progress() -> Outcome {
 }
 
 #[test]
-fn a_search_without_an_answer_says_why() -> Outcome {
+fn failed_search_reports_the_cause() -> Outcome {
     let mut question = Question::new(ReadFractions::always(0.5)?);
     question.bounds = question.bounds.with(Metric::Latency, 0.5)?;
     let nodes = || ["a", "b"].map(|name| (name, Node::default()));
     let error = search(question.clone()).run(nodes(), |_| ());
-    let expected = "none of all 2 systems is an answer; of the first that is resilient enough, no strategy has a latency \
-                    of at most 0.5 s: the least latency is 1 s";
+    let expected = "none of the 2 possible systems meets the requirements; for the first one that \
+                    is resilient enough, no strategy has a latency of at most 0.5 s: the minimum \
+                    latency is 1 s";
     assert_eq!(
         error.err().map(|error| error.to_string()),
         Some(expected.into())
@@ -306,13 +307,13 @@ fn a_search_without_an_answer_says_why() -> Outcome {
     let error = resilient.run(nodes(), |_| ());
     assert!(matches!(
         error,
-        Err(NoAnswer::NoSystem {
+        Err(AnalysisError::NoSystem {
             closest: None,
             is_complete: true,
             ..
         })
     ));
     let error = search(question).run::<&str>([], |_| ());
-    assert!(matches!(error, Err(NoAnswer::NoNodes)));
+    assert!(matches!(error, Err(AnalysisError::NoNodes)));
     Ok(())
 }

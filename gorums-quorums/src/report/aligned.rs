@@ -1,16 +1,16 @@
-//! Aligned tables.
+//! Text tables with aligned columns.
 
 /// Rows of cells.
 pub(super) type Rows = Vec<Vec<String>>;
 
-/// At which side of a column its cells are.
+/// The alignment of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Align {
     Left,
     Right,
 }
 
-/// The rows as lines. Columns without an alignment are aligned at the right.
+/// Formats the rows as a table. Columns beyond `columns` are right-aligned.
 pub(super) fn aligned(rows: &Rows, columns: &[Align]) -> String {
     let count = rows.iter().map(Vec::len).max().unwrap_or_default();
     let width = |column: usize| {
@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cells_are_aligned_and_lines_end_without_blanks() {
+    fn cells_are_aligned_without_trailing_whitespace() {
         let rows = [["a", "1", "x"], ["äöü", "12", ""]];
         let rows = rows.map(|row| row.map(str::to_string).to_vec()).to_vec();
         let expected = "a     1  x\näöü  12\n";

@@ -1,4 +1,4 @@
-//! What is told of a system and its strategy.
+//! The report on a system and its strategy.
 
 mod aligned;
 mod node;
@@ -10,30 +10,30 @@ mod used;
 use gorums_quorums::{Kind, Metric, Question, Strategy, System};
 use serde::Serialize;
 
-use crate::args::Asked;
-use crate::failure::Failure;
+use crate::args::CommonArgs;
+use crate::failure::CliError;
 use crate::report::node::NodeReport;
 use crate::report::quorums::QuorumsReport;
-use crate::report::used::Used;
+use crate::report::used::ChoiceReport;
 
-/// How far a search went.
+/// The coverage of a search.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub(crate) struct Searched {
+pub(crate) struct SearchReport {
     pub(crate) systems: u64,
     pub(crate) is_complete: bool,
 }
 
-/// What is told of a system and its strategy. This is the JSON that is printed.
+/// The full report. Its serialized form is the output of `--json`.
 #[derive(Debug, Serialize)]
 struct Report {
     #[serde(skip_serializing_if = "Option::is_none")]
-    search: Option<Searched>,
+    search: Option<SearchReport>,
     reads: QuorumsReport,
     writes: QuorumsReport,
     resilience: usize,
-    /// Whether the three resiliences are exact. They may be less otherwise.
+    /// Whether the three resilience values are exact rather than upper bounds.
     is_resilience_exact: bool,
-    question: Asking,
+    question: QuestionReport,
     strategy: StrategyReport,
     nodes: Vec<NodeReport>,
     units: Units,
@@ -41,7 +41,7 @@ struct Report {
 }
 
 #[derive(Debug, Serialize)]
-struct Asking {
+struct QuestionReport {
     #[serde(skip)]
     text: String,
     read_fractions: Vec<ReadFraction>,
@@ -65,8 +65,8 @@ struct StrategyReport {
     capacity: f64,
     network: f64,
     latency: f64,
-    reads: Vec<Used>,
-    writes: Vec<Used>,
+    reads: Vec<ChoiceReport>,
+    writes: Vec<ChoiceReport>,
 }
 
 #[derive(Debug, Serialize)]
@@ -77,24 +77,23 @@ struct Units {
     latency: &'static str,
 }
 
-/// The report, as text or as JSON. Draws the plot if one is asked for.
-pub(crate) fn of(
-    asked: &Asked,
+/// Renders the report as text or JSON, and writes the plot if requested.
+pub(crate) fn render(
+    common: &CommonArgs,
     system: &System<String>,
     question: &Question,
     strategy: &Strategy<String>,
-    searched: Option<Searched>,
-) -> Result<String, Failure> {
-    if let Some(path) = &asked.svg {
+    searched: Option<SearchReport>,
+) -> Result<String, CliError> {
+    if let Some(path) = &common.svg {
         svg::write(path, system, question, strategy)?;
     }
     let report = Report::new(system, question, strategy, searched);
-    match asked.json {
-        false => Ok(table::of(&report)),
-        true => {
-            let json = serde_json::to_string_pretty(&report).map_err(Failure::Json)?;
-            Ok(json + "\n")
-        }
+    if common.json {
+        let json = serde_json::to_string_pretty(&report).map_err(CliError::Json)?;
+        Ok(json + "\n")
+    } else {
+        Ok(table::render(&report))
     }
 }
 
@@ -103,7 +102,7 @@ impl Report {
         system: &System<String>,
         question: &Question,
         strategy: &Strategy<String>,
-        search: Option<Searched>,
+        search: Option<SearchReport>,
     ) -> Self {
         let resilience = system.resilience();
         Self {
@@ -112,7 +111,7 @@ impl Report {
             writes: QuorumsReport::new(system, Kind::Write),
             resilience: resilience.both(),
             is_resilience_exact: resilience.is_exact,
-            question: Asking::new(question),
+            question: QuestionReport::new(question),
             strategy: StrategyReport::new(question, strategy),
             nodes: NodeReport::all(system, question, strategy),
             units: Units {
@@ -126,7 +125,7 @@ impl Report {
     }
 }
 
-impl Asking {
+impl QuestionReport {
     fn new(question: &Question) -> Self {
         let fractions = question.reads.iter();
         let fractions = fractions.map(|(fraction, probability)| ReadFraction {
@@ -135,7 +134,7 @@ impl Asking {
         });
         let bounds = &question.bounds;
         Self {
-            text: asking(question),
+            text: describe(question),
             read_fractions: fractions.collect(),
             optimize: question.optimize.to_string(),
             failures: question.f,
@@ -155,14 +154,14 @@ impl StrategyReport {
             capacity: strategy.capacity(reads),
             network: strategy.network(reads),
             latency: strategy.latency(reads),
-            reads: Used::all(strategy, Kind::Read),
-            writes: Used::all(strategy, Kind::Write),
+            reads: ChoiceReport::all(strategy, Kind::Read),
+            writes: ChoiceReport::all(strategy, Kind::Write),
         }
     }
 }
 
-/// What the strategy was asked for, as text.
-fn asking(question: &Question) -> String {
+/// Describes the optimization problem in one line.
+fn describe(question: &Question) -> String {
     let mut text = format!("least {} at {}", question.optimize, question.reads);
     let bounds = question.bounds.to_string();
     if !bounds.is_empty() {
@@ -170,17 +169,17 @@ fn asking(question: &Question) -> String {
     }
     match question.f {
         0 => {}
-        1 => text += ", surviving the failure of any node that is asked",
-        f => text += &format!(", surviving the failure of any {f} nodes that are asked"),
+        1 => text += ", surviving the failure of any contacted node",
+        f => text += &format!(", surviving the failure of any {f} contacted nodes"),
     }
     text
 }
 
-/// What is to be kept in mind.
+/// Returns caveats about incomplete results.
 fn notes(
     system: &System<String>,
     strategy: &Strategy<String>,
-    search: Option<Searched>,
+    search: Option<SearchReport>,
 ) -> Vec<String> {
     let mut notes = Vec::new();
     for kind in [Kind::Read, Kind::Write] {

@@ -1,9 +1,9 @@
-//! What is told of a node.
+//! The per-node section of the report.
 
 use gorums_quorums::{Question, Strategy, System};
 use serde::Serialize;
 
-/// What is told of a node.
+/// The parameters and load of one node.
 #[derive(Debug, Serialize)]
 pub(super) struct NodeReport {
     pub(super) name: String,
@@ -11,10 +11,11 @@ pub(super) struct NodeReport {
     pub(super) write_capacity: f64,
     pub(super) latency: f64,
     pub(super) load: f64,
-    /// Its part of all nodes' loads.
+    /// The node's fraction of the total load.
     pub(super) share: f64,
-    /// For which part of the time it is busy, and what it gets, if as many commands are done as can be.
+    /// The fraction of time that the node is busy when the system runs at capacity.
     pub(super) utilization: f64,
+    /// The commands per second that the node receives when the system runs at capacity.
     pub(super) throughput: f64,
 }
 

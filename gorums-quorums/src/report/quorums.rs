@@ -1,15 +1,15 @@
-//! What is told of the quorums of one kind.
+//! The quorum summary in the report.
 
 use gorums_quorum::NodeSet;
 use gorums_quorums::{Kind, System};
 use serde::Serialize;
 
-/// What is told of the quorums of one kind.
+/// A summary of the read or write quorums.
 #[derive(Debug, Serialize)]
 pub(super) struct QuorumsReport {
     pub(super) expression: String,
     pub(super) quorums: usize,
-    /// Whether there are no more quorums.
+    /// Whether all quorums were enumerated.
     pub(super) is_complete: bool,
     pub(super) smallest: usize,
     pub(super) largest: usize,

@@ -1,4 +1,4 @@
-//! The report as text.
+//! Text rendering of the report.
 
 use gorums_quorums::Rounded;
 
@@ -6,13 +6,13 @@ use super::Report;
 use super::aligned::Align::{self, Left, Right};
 use super::aligned::{Rows, aligned};
 use super::quorums::QuorumsReport;
-use super::used::Used;
+use super::used::ChoiceReport;
 
-/// The columns of tables of quorums.
-const USED: &[Align] = &[Right, Right, Left];
+/// The column alignment of the strategy tables.
+const CHOICE_COLUMNS: &[Align] = &[Right, Right, Left];
 
-/// The report as text.
-pub(super) fn of(report: &Report) -> String {
+/// Renders the report as text.
+pub(super) fn render(report: &Report) -> String {
     let mut parts = Vec::new();
     if let Some(search) = report.search {
         let systems = match (search.systems, search.is_complete) {
@@ -20,7 +20,7 @@ pub(super) fn of(report: &Report) -> String {
             (systems, true) => format!("the best of all {systems} systems"),
             (systems, false) => format!("the best of the first {systems} systems"),
         };
-        parts.push(format!("{systems} in which each node has one place\n"));
+        parts.push(format!("{systems} in which each node appears once\n"));
     }
     parts.push(format!(
         "reads   {}\nwrites  {}\n",
@@ -32,10 +32,13 @@ pub(super) fn of(report: &Report) -> String {
         report.question.text,
         aligned(&totals(report), &[Left, Right, Left])
     ));
-    parts.push(aligned(&used("read quorum", &report.strategy.reads), USED));
+    parts.push(aligned(
+        &used("read quorum", &report.strategy.reads),
+        CHOICE_COLUMNS,
+    ));
     parts.push(aligned(
         &used("write quorum", &report.strategy.writes),
-        USED,
+        CHOICE_COLUMNS,
     ));
     parts.push(aligned(&nodes(report), &[Left]));
     if !report.notes.is_empty() {
@@ -89,9 +92,9 @@ fn totals(report: &Report) -> Rows {
     totals.map(row).into()
 }
 
-fn used(kind: &str, used: &[Used]) -> Rows {
+fn used(kind: &str, used: &[ChoiceReport]) -> Rows {
     let header = texts(["probability", "latency, s", kind]);
-    let row = |used: &Used| {
+    let row = |used: &ChoiceReport| {
         vec![
             format!("{:.4}", used.probability),
             Rounded(used.latency).to_string(),

@@ -1,18 +1,18 @@
-//! What is told of a quorum that a strategy uses.
+//! The strategy's quorums in the report.
 
 use gorums_quorums::{Kind, Strategy};
 use serde::Serialize;
 
-/// What is told of a quorum that a strategy uses.
+/// A quorum that the strategy uses, with its probability and latency.
 #[derive(Debug, Serialize)]
-pub(super) struct Used {
+pub(super) struct ChoiceReport {
     pub(super) probability: f64,
     pub(super) quorum: Vec<String>,
     pub(super) latency: f64,
 }
 
-impl Used {
-    /// The quorums of this kind, the most likely first.
+impl ChoiceReport {
+    /// Returns the read or write quorums, sorted by descending probability.
     pub(super) fn all(strategy: &Strategy<String>, kind: Kind) -> Vec<Self> {
         let choices = strategy.choices(kind).iter();
         let used = choices.map(|choice| Self {
@@ -21,10 +21,10 @@ impl Used {
             latency: choice.latency,
         });
         let mut used: Vec<Self> = used.collect();
-        // Those that differ by the solver's error only are as likely.
-        let parts = |used: &Self| (used.probability * 1e6).round();
+        // Round so that the solver's numerical error does not affect the order.
+        let rounded = |used: &Self| (used.probability * 1e6).round();
         used.sort_by(|one, other| {
-            let order = parts(other).total_cmp(&parts(one));
+            let order = rounded(other).total_cmp(&rounded(one));
             order.then_with(|| one.quorum.cmp(&other.quorum))
         });
         used
