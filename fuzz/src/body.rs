@@ -1,4 +1,4 @@
-//! Bodies whose frames are sent one by one.
+//! An HTTP body that is fed through a channel.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -9,18 +9,18 @@ use tokio::sync::mpsc;
 use tonic::Status;
 use tonic::body::Body;
 
-/// Sends the frames of a body, which ends when this is dropped.
-pub(crate) type Frames = mpsc::UnboundedSender<Result<Frame<Bytes>, Status>>;
+/// The sending half of a body. Dropping it ends the body.
+pub(crate) type FrameSender = mpsc::UnboundedSender<Result<Frame<Bytes>, Status>>;
 
-struct Given(mpsc::UnboundedReceiver<Result<Frame<Bytes>, Status>>);
+struct ChannelBody(mpsc::UnboundedReceiver<Result<Frame<Bytes>, Status>>);
 
-/// A body, and the sender of its frames.
-pub(crate) fn body() -> (Frames, Body) {
-    let (frames, given) = mpsc::unbounded_channel();
-    (frames, Body::new(Given(given)))
+/// Creates a body and the sender for its frames.
+pub(crate) fn body() -> (FrameSender, Body) {
+    let (frames, receiver) = mpsc::unbounded_channel();
+    (frames, Body::new(ChannelBody(receiver)))
 }
 
-impl http_body::Body for Given {
+impl http_body::Body for ChannelBody {
     type Data = Bytes;
     type Error = Status;
 

@@ -1,4 +1,4 @@
-//! Calls to three nodes, one of which answers anything.
+//! Fuzzes the client with calls to three nodes, one of which sends arbitrary responses.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -20,21 +20,19 @@ use crate::input::Input;
 use crate::panics;
 use crate::replica::Replica;
 
-/// The largest input.
-const MOST: usize = 4 * 1024;
-/// The largest number of calls.
-const MOST_CALLS: usize = 12;
-/// How long after its deadline a call may end: timers are exact to a millisecond.
-const LATE: Duration = Duration::from_millis(5);
+const MAX_INPUT_BYTES: usize = 4 * 1024;
+const MAX_CALLS: usize = 12;
+/// How far a call may overrun its deadline, given the timers' millisecond resolution.
+const DEADLINE_TOLERANCE: Duration = Duration::from_millis(5);
 const HOSTILE: u32 = 1;
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
 /// The first bytes choose the transport and the calls; the rest is the program of the hostile node.
 pub fn run(data: &[u8]) {
-    if data.len() > MOST {
+    if data.len() > MAX_INPUT_BYTES {
         return;
     }
-    panics::none_but(
+    panics::assert_no_unexpected(
         |_, _| false,
         || {
             let mut runtime = Builder::new_current_thread();
@@ -47,8 +45,8 @@ pub fn run(data: &[u8]) {
 
 async fn session(input: &mut Input<'_>) {
     let options = input.byte();
-    let beginning = input.byte();
-    let calls: Vec<_> = (0..=input.below(MOST_CALLS))
+    let header_flags = input.byte();
+    let calls: Vec<_> = (0..=input.below(MAX_CALLS))
         .map(|_| (input.byte(), input.byte()))
         .collect();
     let transport = match options & 1 {
@@ -56,7 +54,7 @@ async fn session(input: &mut Input<'_>) {
         _ => Transport::Grpc,
     };
     let network = Network::new(transport);
-    let hostile = Hostile::new(beginning, input.rest());
+    let hostile = Hostile::new(header_flags, input.rest());
     network.serve(1, hostile.router());
     for number in [2, 3] {
         network.serve(number, Replica::new().router(StreamLimits::default()));
@@ -83,7 +81,7 @@ async fn session(input: &mut Input<'_>) {
             }
         }
     }
-    assert_eq!(manager.calls_in_flight(), 0, "calls are left");
+    assert_eq!(manager.calls_in_flight(), 0, "calls leaked");
     while let Some(Some(error)) = errors.next().now_or_never() {
         assert_eq!(error.node_id().get(), HOSTILE, "{error}");
     }
@@ -91,7 +89,7 @@ async fn session(input: &mut Input<'_>) {
     end(manager, &network).await;
 }
 
-/// Checks that nothing is left once the manager is dropped.
+/// Drops the manager and checks that no tasks leak.
 async fn end(manager: Manager, network: &Network) {
     drop(manager);
     sleep(HOUR).await;
@@ -100,7 +98,7 @@ async fn end(manager: Manager, network: &Network) {
     }
     sleep(HOUR).await;
     let tasks = Handle::current().metrics().num_alive_tasks();
-    assert_eq!(tasks, 0, "tasks are left");
+    assert_eq!(tasks, 0, "tasks leaked");
 }
 
 struct Client {
@@ -109,7 +107,7 @@ struct Client {
 }
 
 impl Client {
-    /// Makes a call that ends by its deadline.
+    /// Makes a call and checks that it ends by its deadline.
     async fn call(&self, number: u64, kind: u8, time: u8) {
         let timeout = Duration::from_millis(100 * (1 + u64::from(time & 0x3f)));
         sleep(Duration::from_millis(u64::from(time >> 6))).await;
@@ -117,8 +115,8 @@ impl Client {
         self.make(number, kind, timeout).await;
         let elapsed = begin.elapsed();
         assert!(
-            elapsed <= timeout + LATE,
-            "call {kind} takes {elapsed:?}, and may {timeout:?}"
+            elapsed <= timeout + DEADLINE_TOLERANCE,
+            "call {kind} took {elapsed:?} with a timeout of {timeout:?}"
         );
     }
 
@@ -177,7 +175,7 @@ impl Client {
                 let responses = responses.collect_n(usize::MAX).await;
                 let mut failed = HashSet::new();
                 for (node, outcome) in responses {
-                    assert!(!failed.contains(&node), "{node} goes on after its end");
+                    assert!(!failed.contains(&node), "{node} responded after it failed");
                     match outcome {
                         Ok(reply) => self.check_reply(node, &reply, number),
                         Err(_) => drop(failed.insert(node)),
@@ -217,18 +215,22 @@ impl Client {
                     assert_eq!(error.node_id().get(), HOSTILE, "{error}");
                     assert!(failed.insert(error.node_id()), "a node fails twice");
                 }
-                // The hostile node may end a stream of replies without a reply and without an error.
+                // The hostile node may end a stream of replies without a reply and without an
+                // error.
                 let is_ended = error.kind() == QuorumCallErrorKind::Incomplete;
                 assert!(!failed.is_empty() || is_ended, "{error}");
             }
         }
     }
 
-    /// Checks that the replies are to the request with this number, from at least this many nodes.
+    /// Checks that the replies belong to request `number` and come from at least `nodes` nodes.
     fn check(&self, replies: &Replies<Reply>, number: u64, nodes: usize) {
         let distinct: HashSet<_> = replies.node_ids().collect();
         assert_eq!(distinct.len(), replies.distinct_nodes());
-        assert!(distinct.len() >= nodes, "{distinct:?} are no {nodes} nodes");
+        assert!(
+            distinct.len() >= nodes,
+            "expected {nodes} nodes, got {distinct:?}"
+        );
         for (node, reply) in replies.iter() {
             self.check_reply(node, reply, number);
         }

@@ -1,4 +1,4 @@
-//! The messages of node streams, for prost.
+//! prost definitions of the node stream messages, used as a reference codec.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message as _;
@@ -12,7 +12,7 @@ pub(crate) struct Envelope {
     pub(crate) method: Vec<u8>,
     #[prost(message, optional, tag = "3")]
     pub(crate) status: Option<RpcStatus>,
-    /// Each a [`MetadataEntry`].
+    /// Encoded [`MetadataEntry`] messages.
     #[prost(bytes = "vec", repeated, tag = "4")]
     pub(crate) entries: Vec<Vec<u8>>,
     #[prost(bytes = "vec", tag = "5")]
@@ -33,7 +33,7 @@ pub(crate) struct MetadataEntry {
 pub(crate) struct RpcStatus {
     #[prost(int32, tag = "1")]
     pub(crate) code: i32,
-    /// A text, which hides nothing else if it is not UTF-8.
+    /// Declared as bytes so that invalid UTF-8 does not fail the whole message.
     #[prost(bytes = "vec", tag = "2")]
     pub(crate) message: Vec<u8>,
     #[prost(bytes = "vec", repeated, tag = "3")]
@@ -41,7 +41,7 @@ pub(crate) struct RpcStatus {
 }
 
 impl Envelope {
-    /// The same message with one more entry.
+    /// Appends a metadata entry.
     pub(crate) fn with_entry(mut self, key: &str, value: &str) -> Self {
         let (key, value) = (key.to_string(), value.to_string());
         self.entries
@@ -49,20 +49,20 @@ impl Envelope {
         self
     }
 
-    /// Whether an entry has this key.
+    /// Returns whether a metadata entry has this key.
     pub(crate) fn has(&self, key: &str) -> bool {
         let entries = self.entries.iter();
         let mut entries = entries.filter_map(|entry| MetadataEntry::decode(&entry[..]).ok());
         entries.any(|entry| entry.key == key)
     }
 
-    /// The message in its frame.
+    /// Encodes the message with its gRPC length prefix.
     pub(crate) fn framed(&self) -> Bytes {
         framed(&self.encode_to_vec())
     }
 }
 
-/// The bytes in the frame of a message.
+/// Adds the gRPC length prefix to `message`.
 pub(crate) fn framed(message: &[u8]) -> Bytes {
     let mut frame = BytesMut::new();
     frame.put_u8(0);
@@ -71,7 +71,7 @@ pub(crate) fn framed(message: &[u8]) -> Bytes {
     frame.freeze()
 }
 
-/// The messages of complete frames, and the bytes after them.
+/// Splits `bytes` into complete length-prefixed messages and the remainder.
 pub(crate) fn unframed(mut bytes: &[u8]) -> (Vec<&[u8]>, &[u8]) {
     let mut messages = Vec::new();
     while let [0, a, b, c, d, rest @ ..] = bytes {

@@ -1,4 +1,4 @@
-//! The generator, with arbitrary requests in place of those of protoc.
+//! Fuzzes the code generator with arbitrary plugin requests.
 
 use prost::Message;
 use prost_types::compiler::CodeGeneratorResponse;
@@ -6,28 +6,30 @@ use protoc_gen_gorums_rs::respond;
 
 use crate::panics;
 
-/// The largest input: larger ones only make the generator slower.
-const MOST: usize = 64 * 1024;
+/// Larger inputs only slow the generator down.
+const MAX_INPUT_BYTES: usize = 64 * 1024;
 
-/// The imports of all files with services: a request with only the descriptors of `google/protobuf/descriptor.proto`
-/// and `gorums.proto`.
+/// An encoded request with the descriptors that every service file imports:
+/// `google/protobuf/descriptor.proto` and `gorums.proto`.
 const IMPORTS: &[u8] = include_bytes!("imports.bin");
 
-/// The input is the rest of a `google.protobuf.compiler.CodeGeneratorRequest`, to which those imports are added.
+/// Runs the generator on a `google.protobuf.compiler.CodeGeneratorRequest`, after adding the
+/// descriptors of `gorums.proto` and its imports.
 pub fn run(data: &[u8]) {
-    if data.len() > MOST {
+    if data.len() > MAX_INPUT_BYTES {
         return;
     }
-    panics::none_but(is_reported, || check(data));
+    panics::assert_no_unexpected(is_reported, || check(data));
 }
 
-/// Whether the generator turns this panic into an error: it does so for those of prost-build and of its dependencies.
+/// Returns whether the generator converts this panic to an error, as it does for panics in
+/// prost-build and its dependencies.
 fn is_reported(_: &str, file: &str) -> bool {
     file.contains("/prost-build-") || file.contains("/prost-types-")
 }
 
 fn check(data: &[u8]) {
-    // Concatenated messages are one message.
+    // Concatenating encoded protobuf messages merges them.
     let Ok(response) = respond(&[IMPORTS, data].concat()) else {
         return;
     };

@@ -1,4 +1,4 @@
-//! A node that answers according to a program.
+//! A hostile node whose responses are scripted by the fuzz input.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -19,10 +19,10 @@ use tonic::body::Body;
 use tonic::server::NamedService;
 use tower::Service;
 
-use crate::body::{Frames, body};
+use crate::body::{FrameSender, body};
 use crate::envelope::{Envelope, RpcStatus, framed, unframed};
 
-/// The start of the padding of a reply that contains the number that it answers.
+/// The prefix of a reply's padding. It is followed by the id of the call being answered.
 const MARK: [u8; 8] = *b"\xffnumber\xff";
 
 /// Names and values of headers and trailers, some of which are invalid in gRPC.
@@ -41,39 +41,39 @@ const HEADERS: [(&str, &str); 12] = [
     ("x-bin", "!"),
 ];
 
-/// A node that answers according to a program, on node streams and to plain gRPC calls.
+/// A node that runs a byte-code program to answer node streams and plain gRPC calls.
 #[derive(Clone, Debug)]
 pub(crate) struct Hostile(Arc<Mutex<Node>>);
 
 #[derive(Debug)]
 struct Node {
-    /// The rest of its program.
+    /// The remaining instructions.
     program: Vec<u8>,
-    /// How it begins its responses.
-    beginning: u8,
-    /// The numbers of messages, and the numbers in their payloads.
+    /// Bit flags that select the response headers.
+    header_flags: u8,
+    /// Maps each call id to the number in its request payload.
     seen: HashMap<u64, u64>,
     calls: u64,
 }
 
 impl Hostile {
-    pub(crate) fn new(beginning: u8, program: &[u8]) -> Self {
+    pub(crate) fn new(header_flags: u8, program: &[u8]) -> Self {
         Self(Arc::new(Mutex::new(Node {
             program: program.to_vec(),
-            beginning,
+            header_flags,
             seen: HashMap::new(),
             calls: 0,
         })))
     }
 
-    /// The router that serves it.
+    /// Returns a router that serves this node.
     pub(crate) fn router(&self) -> Router {
         Router::new()
             .add_service(Streams(self.clone()))
             .add_service(Calls(self.clone()))
     }
 
-    /// Checks that a reply of the node answers no call but the one with this number.
+    /// Checks that the reply was not meant for a request other than `number`.
     pub(crate) fn check(&self, reply: &Reply, number: u64) {
         if let Some(answered) = reply.padding.strip_prefix(&MARK)
             && let Ok(answered) = answered.try_into()
@@ -90,16 +90,16 @@ impl Hostile {
     fn serve(&self, request: http::Request<Body>, on_stream: bool) -> http::Response<Body> {
         let (frames, body) = body();
         let mut response = http::Response::new(body);
-        let beginning = self.lock().beginning;
+        let header_flags = self.lock().header_flags;
         let headers = response.headers_mut();
         headers.insert("content-type", HeaderValue::from_static("application/grpc"));
-        if beginning & 1 != 0 {
+        if header_flags & 1 != 0 {
             headers.insert("gorums-ext", HeaderValue::from_static("1"));
         }
-        if beginning & 2 != 0 {
+        if header_flags & 2 != 0 {
             headers.insert("gorums-keep-alive", HeaderValue::from_static("5000m"));
         }
-        if beginning & 4 != 0 {
+        if header_flags & 4 != 0 {
             for _ in 0..self.byte() & 3 {
                 put_header(headers, self.byte());
             }
@@ -108,7 +108,7 @@ impl Hostile {
         response
     }
 
-    async fn answer(self, mut requests: Body, frames: Frames, on_stream: bool) {
+    async fn answer(self, mut requests: Body, frames: FrameSender, on_stream: bool) {
         let mut received = Vec::new();
         let mut read = 0;
         while let Some(bytes) = data(&mut requests).await {
@@ -116,7 +116,7 @@ impl Hostile {
             let (messages, rest) = unframed(&received[read..]);
             let numbers: Vec<_> = messages
                 .into_iter()
-                .filter_map(|message| self.see(message, on_stream))
+                .filter_map(|message| self.record_request(message, on_stream))
                 .collect();
             read = received.len() - rest.len();
             for number in numbers {
@@ -127,39 +127,40 @@ impl Hostile {
         }
     }
 
-    /// Records a request, and returns its number.
-    fn see(&self, message: &[u8], on_stream: bool) -> Option<u64> {
+    /// Records a request and returns its call id.
+    fn record_request(&self, message: &[u8], on_stream: bool) -> Option<u64> {
         let mut node = self.lock();
         node.calls += 1;
-        let (number, payload) = match on_stream {
-            true => {
-                let envelope = Envelope::decode(message).expect("a message");
-                if envelope.method.is_empty() {
-                    return None;
-                }
-                (envelope.number, envelope.payload)
+        let (number, payload) = if on_stream {
+            let envelope = Envelope::decode(message).expect("a message");
+            if envelope.method.is_empty() {
+                return None;
             }
-            false => (node.calls, message.to_vec()),
+            (envelope.number, envelope.payload)
+        } else {
+            (node.calls, message.to_vec())
         };
         let request = Request::decode(&payload[..]).expect("a request");
         node.seen.insert(number, request.number);
         Some(number)
     }
 
-    /// Runs the program up to the point where it waits for the next request. Returns false if the response has ended.
-    async fn act(&self, number: u64, frames: &Frames, on_stream: bool) -> bool {
+    /// Runs the program up to the point where it waits for the next request. Returns false if the
+    /// response has ended.
+    async fn act(&self, number: u64, frames: &FrameSender, on_stream: bool) -> bool {
         loop {
             let step = {
                 let mut node = self.lock();
-                match node.program.is_empty() {
-                    true => return true,
-                    false => node.program.remove(0),
+                if node.program.is_empty() {
+                    return true;
+                } else {
+                    node.program.remove(0)
                 }
             };
             let frame = match step & 0x1f {
                 0..=5 => self.reply(number, number, on_stream),
                 6 if on_stream => {
-                    // A number close to it, or that of another request.
+                    // A nearby call id, which may belong to another request.
                     let other = number.wrapping_add(u64::from(step >> 5)).wrapping_sub(3);
                     self.reply(other, other, on_stream)
                 }
@@ -176,7 +177,7 @@ impl Hostile {
                     let code = i32::from(self.byte());
                     it.status = Some(RpcStatus {
                         code,
-                        message: "as it likes".into(),
+                        message: "injected error".into(),
                         details: vec![vec![0xff; 3]],
                     });
                 }),
@@ -210,7 +211,7 @@ impl Hostile {
                     return false;
                 }
                 21 => {
-                    let _ = frames.send(Err(Status::aborted("as it likes")));
+                    let _ = frames.send(Err(Status::aborted("injected error")));
                     return false;
                 }
                 22 => return false,
@@ -222,7 +223,7 @@ impl Hostile {
         }
     }
 
-    /// A reply with this number, which says that it answers `answered`.
+    /// Encodes a reply with the call id `number`, marked as the answer to `answered`.
     fn reply(&self, number: u64, answered: u64, on_stream: bool) -> Bytes {
         let reply = Reply {
             number: self.lock().seen.get(&answered).copied().unwrap_or(u64::MAX),
@@ -247,7 +248,7 @@ impl Hostile {
     }
 }
 
-/// A message of a node stream, or the payload of one.
+/// Encodes a node stream message, or only its payload for plain gRPC.
 fn framed_envelope(number: u64, on_stream: bool, set: impl FnOnce(&mut Envelope)) -> Bytes {
     let mut envelope = Envelope {
         number,
@@ -255,13 +256,14 @@ fn framed_envelope(number: u64, on_stream: bool, set: impl FnOnce(&mut Envelope)
         ..Envelope::default()
     };
     set(&mut envelope);
-    match on_stream {
-        true => envelope.framed(),
-        false => framed(&envelope.payload),
+    if on_stream {
+        envelope.framed()
+    } else {
+        framed(&envelope.payload)
     }
 }
 
-/// Adds one of the headers.
+/// Appends the entry of [`HEADERS`] that `choice` selects.
 fn put_header(headers: &mut HeaderMap, choice: u8) {
     let (name, value) = HEADERS[usize::from(choice) % HEADERS.len()];
     headers.append(
@@ -270,7 +272,7 @@ fn put_header(headers: &mut HeaderMap, choice: u8) {
     );
 }
 
-/// The next data of a body; none at its end.
+/// Returns the next data chunk, or `None` at the end of the body.
 async fn data(body: &mut Body) -> Option<Bytes> {
     loop {
         let frame = poll_fn(|cx| Pin::new(&mut *body).poll_frame(cx)).await;
@@ -281,11 +283,11 @@ async fn data(body: &mut Body) -> Option<Bytes> {
     }
 }
 
-/// Node streams.
+/// The service for node streams.
 #[derive(Clone)]
 struct Streams(Hostile);
 
-/// Plain gRPC calls.
+/// The service for plain gRPC calls.
 #[derive(Clone)]
 struct Calls(Hostile);
 

@@ -1,6 +1,6 @@
-//! Choices from the bytes of an input.
+//! A cursor over the fuzz input.
 
-/// The bytes from which a target makes its choices. When they are used up, all choices are 0.
+/// The bytes from which a target draws its choices. Once they run out, every choice is 0.
 #[derive(Clone, Debug)]
 pub(crate) struct Input<'a>(&'a [u8]);
 
@@ -17,12 +17,12 @@ impl<'a> Input<'a> {
         self.take(1).first().copied().unwrap_or(0)
     }
 
-    /// A number below `end`, which is 256 at most.
+    /// Draws a number in `0..end`. `end` must be at most 256.
     pub(crate) fn below(&mut self, end: usize) -> usize {
         usize::from(self.byte()) % end
     }
 
-    /// Up to 65,535, mostly small.
+    /// Draws a number up to 4095, biased towards small values.
     pub(crate) fn number(&mut self) -> u64 {
         match self.byte() {
             small @ 0..0xf0 => small.into(),
@@ -30,14 +30,14 @@ impl<'a> Input<'a> {
         }
     }
 
-    /// At most `len` bytes.
+    /// Takes up to `len` bytes.
     pub(crate) fn take(&mut self, len: usize) -> &'a [u8] {
         let (taken, rest) = self.0.split_at(len.min(self.0.len()));
         self.0 = rest;
         taken
     }
 
-    /// The remaining bytes.
+    /// Takes the remaining bytes.
     pub(crate) fn rest(&mut self) -> &'a [u8] {
         std::mem::take(&mut self.0)
     }

@@ -1,4 +1,4 @@
-//! Fuzz targets: each takes any bytes, and panics if an invariant does not hold.
+//! Fuzz targets. Each takes arbitrary bytes and panics if an invariant is violated.
 
 mod body;
 pub mod client;
@@ -12,14 +12,14 @@ mod panics;
 mod replica;
 pub mod server;
 
-/// A target, whose name is also that of its corpus.
+/// A fuzz target.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
-    /// Its name.
+    /// The name of the target and of its corpus directory.
     pub name: &'static str,
-    /// Runs it.
+    /// Runs the target on one input.
     pub run: fn(&[u8]),
-    /// Changes an input.
+    /// Mutates an input.
     pub mutate: fn(&[u8], &mut fastrand::Rng) -> Vec<u8>,
 }
 

@@ -1,4 +1,4 @@
-//! The decoding of messages of node streams.
+//! Fuzzes the decoder of node stream messages.
 
 use bytes::Bytes;
 use gorums_runtime::fuzz::{Deframing, Event, Message};
@@ -9,61 +9,62 @@ use crate::envelope::{Envelope, MetadataEntry};
 use crate::input::Input;
 use crate::panics;
 
-/// How many entries of metadata a message may have.
-const MOST_ENTRIES: usize = 256;
-/// How many bytes they may have.
-const MOST_ENTRY_BYTES: usize = 64 * 1024;
-/// How many details of a status are kept.
-const MOST_DETAILS: usize = 256;
-/// How much more memory than it has received a deframer may use.
-const AHEAD: usize = 2 * 1024 * 1024;
+/// The maximum number of metadata entries in a message.
+const MAX_ENTRIES: usize = 256;
+/// The maximum total size of the metadata entries.
+const MAX_METADATA_BYTES: usize = 64 * 1024;
+/// The maximum number of status details that are retained.
+const MAX_DETAILS: usize = 256;
+/// The memory that the deframer may reserve ahead of the bytes it has received.
+const MAX_PREALLOCATED_BYTES: usize = 2 * 1024 * 1024;
 
-/// The first byte chooses the largest message, the next four how the rest is cut into pieces.
+/// The first byte selects the maximum message size, and the next four select the chunk sizes for
+/// the rest.
 pub fn run(data: &[u8]) {
-    panics::none_but(|_, _| false, || check(data));
+    panics::assert_no_unexpected(|_, _| false, || check(data));
 }
 
 fn check(data: &[u8]) {
     let mut input = Input::new(data);
-    let most = [0, 16, 64, 1500, 4 * 1024 * 1024][input.below(5)];
+    let max = [0, 16, 64, 1500, 4 * 1024 * 1024][input.below(5)];
     let cuts = [(); 4].map(|()| usize::from(input.byte()).max(1));
     let bytes = input.rest();
-    let whole = outcome(most, [bytes]);
+    let whole = outcome(max, [bytes]);
     assert_eq!(
         whole,
-        outcome(most, bytes.chunks(1)),
-        "as it came in single bytes"
+        outcome(max, bytes.chunks(1)),
+        "fed one byte at a time"
     );
-    assert_eq!(whole, outcome(most, pieces(bytes, cuts)), "cut by {cuts:?}");
+    assert_eq!(whole, outcome(max, split(bytes, cuts)), "cut by {cuts:?}");
     check_decoded(bytes);
 }
 
-fn pieces(mut bytes: &[u8], cuts: [usize; 4]) -> impl Iterator<Item = &[u8]> {
+fn split(mut bytes: &[u8], cuts: [usize; 4]) -> impl Iterator<Item = &[u8]> {
     let mut cuts = cuts.into_iter().cycle();
     std::iter::from_fn(move || {
-        let (piece, rest) = bytes.split_at(cuts.next()?.min(bytes.len()));
+        let (chunk, rest) = bytes.split_at(cuts.next()?.min(bytes.len()));
         bytes = rest;
-        (!piece.is_empty()).then_some(piece)
+        (!chunk.is_empty()).then_some(chunk)
     })
 }
 
-/// The messages in bytes that arrive in pieces, and how they end.
+/// Feeds the chunks to a deframer and returns its events and final state.
 fn outcome<'a>(
-    most: usize,
-    pieces: impl IntoIterator<Item = &'a [u8]>,
+    max: usize,
+    chunks: impl IntoIterator<Item = &'a [u8]>,
 ) -> (Vec<Event>, Result<bool, Code>) {
-    let mut deframing = Deframing::new(most);
+    let mut deframing = Deframing::new(max);
     let mut events = Vec::new();
-    let mut came = 0;
-    for piece in pieces {
-        deframing.push(Bytes::copy_from_slice(piece));
-        came += piece.len();
+    let mut received = 0;
+    for chunk in chunks {
+        deframing.push(Bytes::copy_from_slice(chunk));
+        received += chunk.len();
         loop {
             let next = deframing.next();
             let memory = deframing.memory();
             assert!(
-                memory <= 2 * came + AHEAD,
-                "{memory} bytes kept of {came} that came"
+                memory <= 2 * received + MAX_PREALLOCATED_BYTES,
+                "{memory} bytes in use after receiving {received}"
             );
             match next {
                 Ok(Some(event)) => events.push(event),
@@ -83,22 +84,22 @@ fn check_decoded(bytes: &[u8]) {
     }
     let theirs = match Envelope::decode(bytes) {
         Ok(message) => message,
-        // Our decoder counts the nesting of unknown fields from the field.
+        // Our decoder measures the nesting depth from the unknown field, so its limit differs.
         Err(error) if error.to_string().contains("recursion limit") => return,
         Err(error) => {
             // Details and entries beyond the limits are ignored.
             let kept = ours.is_none_or(|message| message.has_excess);
             assert!(
-                kept || bytes.len() > MOST_DETAILS,
+                kept || bytes.len() > MAX_DETAILS,
                 "only we decode it: {error}"
             );
             return;
         }
     };
     let mut kept_bytes = 0;
-    let kept = theirs.entries.iter().take(MOST_ENTRIES).take_while(|it| {
+    let kept = theirs.entries.iter().take(MAX_ENTRIES).take_while(|it| {
         kept_bytes += it.len();
-        kept_bytes <= MOST_ENTRY_BYTES
+        kept_bytes <= MAX_METADATA_BYTES
     });
     let entries: Result<Vec<_>, _> = kept
         .map(|entry| MetadataEntry::decode(&entry[..]).map(|entry| (entry.key, entry.value)))
@@ -107,7 +108,7 @@ fn check_decoded(bytes: &[u8]) {
         assert!(entries.is_err(), "only prost decodes it: {theirs:?}");
         return;
     };
-    let entries = entries.expect("entries that are no messages are malformed");
+    let entries = entries.expect("our decoder accepted a malformed entry");
     assert_eq!(
         (ours.number, &ours.method, &ours.payload),
         (theirs.number, &theirs.method, &theirs.payload)
@@ -127,7 +128,7 @@ fn check_decoded(bytes: &[u8]) {
     }
 }
 
-/// Checks that a message decodes to what was encoded.
+/// Checks that a message round-trips.
 fn check_encoded(message: &Message) {
     let mut expected = message.clone();
     if message.has_excess {

@@ -1,11 +1,11 @@
-//! Mutations of inputs, without knowledge of the code that they reach.
+//! Input mutators that work without coverage feedback.
 
 use fastrand::Rng;
 
-/// The values with which bytes are overwritten.
+/// Byte values that are likely to hit edge cases.
 const INTERESTING: [u8; 12] = [0, 1, 2, 5, 8, 0x0a, 0x12, 0x2a, 0x7f, 0x80, 0xfe, 0xff];
 
-/// The bytes with a few changes.
+/// Applies a few random byte-level mutations.
 pub fn bytes(input: &[u8], random: &mut Rng) -> Vec<u8> {
     let mut bytes = input.to_vec();
     for _ in 0..random.usize(1..6) {
@@ -27,9 +27,9 @@ fn change(bytes: &mut Vec<u8>, random: &mut Rng) {
         2 => bytes[begin] = INTERESTING[random.usize(..INTERESTING.len())],
         3 => drop(bytes.drain(begin..end)),
         4 => {
-            let piece = bytes[begin..end].to_vec();
+            let chunk = bytes[begin..end].to_vec();
             let at = random.usize(..=bytes.len());
-            bytes.splice(at..at, piece);
+            bytes.splice(at..at, chunk);
         }
         _ => bytes.insert(begin, random.u8(..)),
     }
@@ -73,9 +73,9 @@ const NAMES: [&str; 34] = [
     "proto3",
 ];
 
-/// An encoded message of protobuf with a few changes to fields, some of them deep inside.
+/// Mutates a few fields of an encoded protobuf message, including nested ones.
 pub fn message(input: &[u8], random: &mut Rng) -> Vec<u8> {
-    // Changed bytes usually do not decode.
+    // Use byte-level mutations rarely, because the result usually does not decode.
     if random.u8(..16) == 0 {
         return bytes(input, random);
     }
@@ -86,7 +86,7 @@ pub fn message(input: &[u8], random: &mut Rng) -> Vec<u8> {
     message
 }
 
-/// The key of a field, and its value without its length.
+/// A field's key and its value without the length prefix.
 #[derive(Clone)]
 struct Field {
     key: u64,
@@ -132,7 +132,7 @@ fn change_field(message: &[u8], random: &mut Rng) -> Vec<u8> {
     bytes
 }
 
-/// The fields of an encoded message; none if the bytes do not decode.
+/// Splits an encoded message into fields. Returns `None` if it is malformed.
 fn fields(mut bytes: &[u8]) -> Option<Vec<Field>> {
     let mut fields = Vec::new();
     while !bytes.is_empty() {

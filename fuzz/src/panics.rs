@@ -1,4 +1,4 @@
-//! Panics that other code catches before a target sees them.
+//! Detection of panics that the code under test catches.
 
 use std::backtrace::Backtrace;
 use std::cell::RefCell;
@@ -10,13 +10,13 @@ thread_local! {
     static EXPECTED: RefCell<Option<Expected>> = const { RefCell::new(None) };
 }
 
-/// Decides by a panic's text and file whether the code under test must handle it.
+/// A predicate on a panic's message and source file that says whether the panic is expected.
 type Expected = fn(&str, &str) -> bool;
 
-/// Runs `function`, and panics if an unexpected panic happened in it on this thread, caught or not.
+/// Runs `function` and panics if an unexpected panic occurred on this thread, even a caught one.
 ///
-/// Expected panics are not reported, and do not end the process, as they would with libFuzzer's hook.
-pub(crate) fn none_but(expected: Expected, function: impl FnOnce()) {
+/// Expected panics bypass libFuzzer's hook, which would report them and abort the process.
+pub(crate) fn assert_no_unexpected(expected: Expected, function: impl FnOnce()) {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let report = panic::take_hook();

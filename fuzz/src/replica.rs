@@ -1,4 +1,4 @@
-//! Replicas of the numbered service whose handlers are counted.
+//! A replica of the numbered service that counts its running handlers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,30 +11,29 @@ use tests::numbered::{Reply, Request, Wish};
 use tests::replica::Gate;
 use tonic::Status;
 
-/// The text of a panic that a request wishes for.
-pub(crate) const WISHED: &str = "as wished";
+/// The message of a panic triggered by `Wish::Panic`.
+pub(crate) const REQUESTED_PANIC: &str = "requested panic";
 
-/// The longest padding of a reply.
-pub(crate) const MOST_PADDING: u32 = 100_000;
+pub(crate) const MAX_PADDING_BYTES: u32 = 100_000;
 
-/// The largest number of replies in a stream.
-pub(crate) const MOST_REPLIES: u32 = 1000;
+/// The maximum number of replies to a streaming call.
+pub(crate) const MAX_REPLIES: u32 = 1000;
 
-/// How long a request waits for its cancellation.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// How long a handler waits to be cancelled.
+const CANCEL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A replica that does what each request wishes.
+/// A replica whose behaviour is selected by each request's `wish` field.
 #[derive(Clone, Debug)]
 pub(crate) struct Replica {
-    /// Opens for the requests that wish to wait.
+    /// Blocks the handlers for `Wish::Wait` and `Wish::Release` until it is opened.
     pub(crate) gate: Gate,
     live: Arc<AtomicUsize>,
 }
 
-/// A handler that has not ended.
-struct Handler(Arc<AtomicUsize>);
+/// A guard that counts a running handler.
+struct HandlerGuard(Arc<AtomicUsize>);
 
-impl Drop for Handler {
+impl Drop for HandlerGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -48,21 +47,21 @@ impl Replica {
         }
     }
 
-    /// The router that serves it.
+    /// Returns a router that serves this replica.
     pub(crate) fn router(&self, limits: StreamLimits) -> Router {
         Router::new()
             .stream_limits(limits)
             .add_replica(NumberedReplicaServer::new(self.clone()))
     }
 
-    /// How many handlers have not ended.
+    /// Returns the number of running handlers.
     pub(crate) fn live(&self) -> usize {
         self.live.load(Ordering::Relaxed)
     }
 
-    fn enter(&self) -> Handler {
+    fn enter(&self) -> HandlerGuard {
         self.live.fetch_add(1, Ordering::Relaxed);
-        Handler(Arc::clone(&self.live))
+        HandlerGuard(Arc::clone(&self.live))
     }
 
     async fn handle(&self, ctx: &Context, request: Request) -> Result<Reply, Status> {
@@ -70,7 +69,7 @@ impl Replica {
         self.fulfil(ctx, &request).await;
         Ok(Reply {
             number: request.number,
-            padding: vec![0; request.size.min(MOST_PADDING) as usize],
+            padding: vec![0; request.size.min(MAX_PADDING_BYTES) as usize],
         })
     }
 
@@ -84,9 +83,9 @@ impl Replica {
                 ctx.release();
                 self.wait(ctx).await;
             }
-            Wish::Panic => panic!("{WISHED}"),
+            Wish::Panic => panic!("{REQUESTED_PANIC}"),
             Wish::Cancelled => {
-                let _ = tokio::time::timeout(PATIENCE, ctx.cancelled()).await;
+                let _ = tokio::time::timeout(CANCEL_TIMEOUT, ctx.cancelled()).await;
             }
         }
     }
@@ -140,7 +139,7 @@ impl NumberedReplica for Replica {
         replies: ReplySink<Reply>,
     ) -> Result<(), Status> {
         let _handler = self.enter();
-        for _ in 0..request.size.min(MOST_REPLIES) {
+        for _ in 0..request.size.min(MAX_REPLIES) {
             let number = request.number;
             let padding = Vec::new();
             replies.send(Reply { number, padding }).await?;

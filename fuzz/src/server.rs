@@ -1,4 +1,4 @@
-//! Node streams of a server, with arbitrary input from a client.
+//! Fuzzes the server side of node streams with arbitrary client input.
 
 use std::collections::{HashMap, HashSet};
 use std::future::poll_fn;
@@ -19,13 +19,14 @@ use tonic::service::Routes;
 use tonic::{Code, Status};
 use tower::ServiceExt;
 
-use crate::body::{Frames, body};
+use crate::body::{FrameSender, body};
 use crate::envelope::{Envelope, framed, unframed};
 use crate::input::Input;
 use crate::panics;
-use crate::replica::{MOST_PADDING, MOST_REPLIES, Replica, WISHED};
+use crate::replica::{MAX_PADDING_BYTES, MAX_REPLIES, REQUESTED_PANIC, Replica};
 
-/// The methods of the service: the first four have one reply, the next three none, and the last many.
+/// The methods of the service. The first five have one reply, the next three have none, and the
+/// last streams its replies.
 const METHODS: [&str; 9] = [
     "Call",
     "ConcurrentCall",
@@ -38,27 +39,27 @@ const METHODS: [&str; 9] = [
     "Watch",
 ];
 
-/// The largest input, with which all handlers end within an hour.
-const MOST: usize = 16 * 1024;
+/// Small enough that all handlers finish within an hour of virtual time.
+const MAX_INPUT_BYTES: usize = 16 * 1024;
 const MESSAGE_SIZE: usize = 2000;
 
-/// What a message may have beside its request.
-const ENVELOPE: usize = 64 * 1024;
+/// The overhead that a message may have in addition to its payload.
+const MAX_ENVELOPE_BYTES: usize = 64 * 1024;
 const REPLY_BYTES: usize = 64 * 1024;
 const HANDLERS: usize = 4;
-const MOST_STREAMS: usize = 4;
+const MAX_STREAMS: usize = 4;
 const FROM_SERVER: u64 = 1 << 63;
 const HOUR: Duration = Duration::from_secs(60 * 60);
 const MOMENT: Duration = Duration::from_millis(1);
 
-/// The first byte chooses how the client opens streams, the second how it disconnects. The rest is its program, or the
-/// bytes that it sends.
+/// The first byte selects the client's request headers, and the second how it reads and
+/// disconnects. The rest is either the client's program or the raw bytes that it sends.
 pub fn run(data: &[u8]) {
-    if data.len() > MOST {
+    if data.len() > MAX_INPUT_BYTES {
         return;
     }
-    panics::none_but(
-        |text, _| text == WISHED,
+    panics::assert_no_unexpected(
+        |text, _| text == REQUESTED_PANIC,
         || {
             let mut runtime = Builder::new_current_thread();
             let runtime = runtime.enable_time().start_paused(true).build();
@@ -78,27 +79,27 @@ async fn session(input: &mut Input<'_>) {
         .router(limits)
         .max_message_size(MESSAGE_SIZE)
         .into_routes();
-    let opening = input.byte();
-    let going = input.byte();
+    let header_flags = input.byte();
+    let mode = input.byte();
     let mut client = Client {
         routes,
-        opening,
-        reads: going & 1 != 0,
+        header_flags,
+        reads: mode & 1 != 0,
         streams: Vec::new(),
     };
     client.open(1).await;
-    if going & 2 == 0 {
+    if mode & 2 == 0 {
         while !input.is_empty() {
             client.step(input, &replica).await;
         }
     } else {
         let cut = usize::from(input.byte()) + 1;
-        for piece in input.rest().chunks(cut) {
-            client.send(0, Bytes::copy_from_slice(piece)).await;
+        for chunk in input.rest().chunks(cut) {
+            client.send(0, Bytes::copy_from_slice(chunk)).await;
         }
     }
     tokio::time::sleep(MOMENT).await;
-    // Handlers of ended streams run until they are cancelled, which they are.
+    // Handlers of closed streams keep running until they notice their cancellation.
     assert!(
         replica.live() <= HANDLERS * client.streams.len(),
         "{} handlers run",
@@ -108,11 +109,11 @@ async fn session(input: &mut Input<'_>) {
         if !client.reads {
             stream.check_unread();
         }
-        if going & 4 != 0 {
+        if mode & 4 != 0 {
             stream.requests = None;
         }
     }
-    if going & 8 != 0 {
+    if mode & 8 != 0 {
         replica.gate.open();
         for stream in &mut client.streams {
             stream.requests = None;
@@ -122,33 +123,33 @@ async fn session(input: &mut Input<'_>) {
             stream.check_replies();
         }
     } else {
-        client.streams.iter_mut().for_each(Stream::go);
+        client.streams.iter_mut().for_each(Stream::disconnect);
     }
     tokio::time::sleep(HOUR).await;
-    assert_eq!(replica.live(), 0, "handlers are left");
+    assert_eq!(replica.live(), 0, "handlers leaked");
     drop(client);
     let tasks = Handle::current().metrics().num_alive_tasks();
-    assert_eq!(tasks, 0, "tasks are left");
+    assert_eq!(tasks, 0, "tasks leaked");
 }
 
-/// A client, with all its streams.
+/// The fuzzing client and its streams.
 struct Client {
     routes: Routes,
-    /// Its headers when it opens a stream.
-    opening: u8,
-    /// Whether it reads the replies as they arrive.
+    /// Bit flags that select the request headers of a new stream.
+    header_flags: u8,
+    /// Whether the client reads replies as they arrive.
     reads: bool,
     streams: Vec<Stream>,
 }
 
 struct Stream {
-    /// None once they have ended.
-    requests: Option<Frames>,
+    /// `None` after the client has half-closed the stream.
+    requests: Option<FrameSender>,
     /// None once the client has stopped reading.
     replies: Option<Body>,
     sent: Vec<u8>,
     received: Vec<u8>,
-    /// The status that it ended with.
+    /// The final status of the stream.
     end: Option<Code>,
     extended: bool,
     accepts_calls: bool,
@@ -162,7 +163,7 @@ impl Client {
         match step & 0xf {
             0..=6 => {
                 let request = request(input).framed();
-                // Usually in two pieces.
+                // Usually split into two chunks.
                 let cut = input.below(64).min(request.len());
                 self.send(stream, request.slice(..cut)).await;
                 self.send(stream, request.slice(cut..)).await;
@@ -190,9 +191,9 @@ impl Client {
             }
             11 => tokio::time::sleep(Duration::from_millis(input.number() * 100)).await,
             12 => replica.gate.open(),
-            13 if self.streams.len() < MOST_STREAMS => self.open(input.byte()).await,
+            13 if self.streams.len() < MAX_STREAMS => self.open(input.byte()).await,
             14 => self.streams[stream].requests = None,
-            15 => self.streams[stream].go(),
+            15 => self.streams[stream].disconnect(),
             _ => self.streams[stream].read(MOMENT).await,
         }
     }
@@ -204,7 +205,7 @@ impl Client {
         *request.method_mut() = http::Method::POST;
         *request.uri_mut() = http::Uri::from_static("http://node/stream.Gorums/NodeStream");
         let mut header = |bit: u8, name: &'static str, value: &str| {
-            let is_set = self.opening >> bit & 1 != 0;
+            let is_set = self.header_flags >> bit & 1 != 0;
             if is_set {
                 let value = value.parse().expect("ASCII");
                 request.headers_mut().insert(name, value);
@@ -238,9 +239,10 @@ impl Client {
             // The server may have ended the stream.
             let _ = requests.send(Ok(Frame::data(bytes)));
         }
-        match self.reads {
-            true => stream.read(MOMENT).await,
-            false => tokio::task::yield_now().await,
+        if self.reads {
+            stream.read(MOMENT).await
+        } else {
+            tokio::task::yield_now().await
         }
     }
 }
@@ -281,7 +283,7 @@ impl Stream {
             Some(Err(frame)) => {
                 let trailers = frame.into_trailers().ok();
                 let status = trailers.and_then(|trailers| Status::from_header_map(&trailers));
-                assert_eq!(self.end, None, "it ends twice");
+                assert_eq!(self.end, None, "duplicate trailers");
                 self.end = Some(status.expect("a status").code());
             }
             None => {
@@ -292,7 +294,7 @@ impl Stream {
     }
 
     /// Disconnects the client.
-    fn go(&mut self) {
+    fn disconnect(&mut self) {
         self.replies = None;
         if let Some(requests) = self.requests.take() {
             // The server may have ended the stream.
@@ -310,7 +312,7 @@ impl Stream {
         }
         let unread = self.received.len() - read;
         assert!(
-            unread <= REPLY_BYTES + MOST_PADDING as usize + 1024,
+            unread <= REPLY_BYTES + MAX_PADDING_BYTES as usize + 1024,
             "{unread} bytes are kept"
         );
     }
@@ -331,24 +333,30 @@ impl Stream {
         // A request that is too large is answered before it has arrived completely.
         expected.too_large += u64::from(rest.len() > 5);
         if end == Code::Ok {
-            assert!(!expected.malformed, "it ends well with a malformed message");
+            assert!(
+                !expected.malformed,
+                "the stream ended with OK despite a malformed message"
+            );
         }
         let mut received: HashMap<u64, u64> = HashMap::new();
         let (replies, rest) = unframed(&self.received);
-        assert!(rest.is_empty(), "replies are cut");
+        assert!(rest.is_empty(), "truncated reply");
         for reply in &replies {
             let reply = Envelope::decode(*reply).expect("a reply");
-            let is_held_turn = reply.has("gorums-held-turn");
-            assert!(self.extended || !is_held_turn, "an extension for all");
-            if !is_held_turn && !reply.has("gorums-keep-alive") {
+            let is_blocked_notice = reply.has("gorums-held-turn");
+            assert!(
+                self.extended || !is_blocked_notice,
+                "extension used without negotiation"
+            );
+            if !is_blocked_notice && !reply.has("gorums-keep-alive") {
                 *received.entry(reply.number).or_default() += 1;
             }
         }
         for (&number, &count) in &received {
-            let (_, most) = expected.replies.get(&number).copied().unwrap_or_default();
+            let (_, max) = expected.replies.get(&number).copied().unwrap_or_default();
             assert!(
-                count <= most + expected.too_large,
-                "{count} replies of number {number}, {most} expected: {:?}",
+                count <= max + expected.too_large,
+                "{count} replies of number {number}, {max} expected: {:?}",
                 replies
                     .iter()
                     .map(|reply| Envelope::decode(*reply))
@@ -356,32 +364,32 @@ impl Stream {
             );
         }
         if end == Code::Ok {
-            for (&number, &(least, _)) in &expected.replies {
+            for (&number, &(min, _)) in &expected.replies {
                 let count = received.get(&number).copied().unwrap_or_default();
                 assert!(
-                    count >= least || expected.cancelled.contains(&number),
-                    "{count} replies of number {number}, {least} expected"
+                    count >= min || expected.cancelled.contains(&number),
+                    "{count} replies of number {number}, {min} expected"
                 );
             }
         }
     }
 }
 
-/// The next frame; none at the end.
+/// Returns the next frame, or `None` at the end of the body.
 async fn next(body: &mut Body) -> Option<Frame<Bytes>> {
     let frame = poll_fn(|cx| Pin::new(&mut *body).poll_frame(cx)).await;
     frame.map(|frame| frame.expect("a response does not fail"))
 }
 
-/// The replies that requests must have.
+/// A model of the replies that the server must send.
 #[derive(Default)]
 struct Expected {
-    /// The minimum and the maximum for each number.
+    /// The minimum and maximum number of replies for each call id.
     replies: HashMap<u64, (u64, u64)>,
     cancelled: HashSet<u64>,
-    /// The number of messages that are too large to reveal their numbers.
+    /// The number of oversized messages, whose call ids are unknown.
     too_large: u64,
-    /// Whether a message does not decode. Everything after it is ignored.
+    /// Whether a message was malformed. Everything after it is ignored.
     malformed: bool,
 }
 
@@ -390,7 +398,7 @@ impl Expected {
         if self.malformed {
             return;
         }
-        if bytes.len() > MESSAGE_SIZE + ENVELOPE {
+        if bytes.len() > MESSAGE_SIZE + MAX_ENVELOPE_BYTES {
             self.too_large += 1;
             return;
         }
@@ -414,17 +422,17 @@ impl Expected {
             .iter()
             .position(|name| method == Some(name.as_bytes()));
         let request = Request::decode(&message.payload[..]);
-        let (least, most) = match (method, request) {
+        let (min, max) = match (method, request) {
             _ if message.has_excess => (1, 1),
             (None | Some(0..=4), _) => (1, 1),
             (Some(5..=7), Ok(_)) => (0, 0),
             (Some(_), Err(_)) => (1, 1),
             (Some(_), Ok(request)) => {
-                let most = u64::from(request.size.min(MOST_REPLIES)) + 1;
-                (extended.into(), most)
+                let max = u64::from(request.size.min(MAX_REPLIES)) + 1;
+                (extended.into(), max)
             }
         };
         let sum = self.replies.entry(message.number).or_default();
-        *sum = (sum.0 + least, sum.1 + most);
+        *sum = (sum.0 + min, sum.1 + max);
     }
 }

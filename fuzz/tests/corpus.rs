@@ -1,4 +1,4 @@
-//! Each target holds on its corpus, and on mutations of it.
+//! Runs each target on its corpus and on mutations of it.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -7,8 +7,8 @@ use std::{env, fs, thread};
 use fastrand::Rng;
 use fuzz::{TARGETS, Target};
 
-/// How long each target runs without the variable `FUZZ_SECONDS`.
-const SECONDS: u64 = 3;
+/// The run time per target if `FUZZ_SECONDS` is not set.
+const DEFAULT_SECONDS: u64 = 3;
 
 #[test]
 fn messages_hold_on_mutations_of_the_corpus() {
@@ -30,14 +30,14 @@ fn generator_holds_on_mutations_of_the_corpus() {
     try_target("generator");
 }
 
-/// Prints how to reproduce an input that fails.
-struct Shown<'a> {
+/// A guard that prints how to reproduce the input if the target panics.
+struct FailureReporter<'a> {
     target: &'a Target,
     from: &'a str,
     input: &'a [u8],
 }
 
-impl Drop for Shown<'_> {
+impl Drop for FailureReporter<'_> {
     fn drop(&mut self) {
         if thread::panicking() {
             let name = self.target.name;
@@ -62,11 +62,11 @@ fn try_target(name: &str) {
         run(target, file, input);
     }
     let seed = variable("FUZZ_SEED").unwrap_or_else(|| fastrand::u64(..));
-    let seconds = Duration::from_secs(variable("FUZZ_SECONDS").unwrap_or(SECONDS));
+    let seconds = Duration::from_secs(variable("FUZZ_SECONDS").unwrap_or(DEFAULT_SECONDS));
     let begin = Instant::now();
     let mut runs: u64 = 0;
     while begin.elapsed() < seconds {
-        // A seed gives the same first input in every run.
+        // Seed each input separately, so that `FUZZ_SEED` reproduces it on the first iteration.
         let seed = seed.wrapping_add(runs);
         let mut random = Rng::with_seed(seed);
         let (file, input) = &corpus[random.usize(..corpus.len())];
@@ -81,7 +81,7 @@ fn try_target(name: &str) {
 }
 
 fn run(target: &Target, from: &str, input: &[u8]) {
-    let _shown = Shown {
+    let _reporter = FailureReporter {
         target,
         from,
         input,
@@ -89,7 +89,7 @@ fn run(target: &Target, from: &str, input: &[u8]) {
     (target.run)(input);
 }
 
-/// The inputs of a target, by the names of their files.
+/// Reads a target's corpus as pairs of file name and content.
 fn corpus(name: &str) -> Vec<(String, Vec<u8>)> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("corpus")

@@ -1,4 +1,4 @@
-//! Certificates for TLS.
+//! A certificate authority for TLS tests.
 
 use std::fmt;
 
@@ -9,19 +9,19 @@ use rcgen::{
 };
 use tonic::transport::{Certificate, Identity};
 
-/// Signs certificates.
+/// A self-signed CA.
 pub struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
-    /// A new authority. All have one name, and each has a key of its own.
-    #[expect(clippy::new_without_default, reason = "each one is another")]
+    /// Creates a CA with a fixed name and a fresh key.
+    #[expect(clippy::new_without_default, reason = "every CA has a different key")]
     pub fn new() -> Self {
         Self::named("authority")
     }
 
-    /// A new authority with this name.
+    /// Creates a CA with the given name.
     pub fn named(name: &str) -> Self {
-        // tonic's own servers use this one. There are two to choose from.
+        // tonic's servers use the default provider, which is ambiguous when two are compiled in.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, name);
@@ -30,29 +30,29 @@ impl Authority {
         Self(CertifiedIssuer::self_signed(params, key).expect("a certificate"))
     }
 
-    /// The certificate of the authority, for those who trust it.
+    /// Returns the CA certificate.
     pub fn certificate(&self) -> Certificate {
         Certificate::from_pem(self.0.pem())
     }
 
-    /// An identity with a certificate for `name`.
+    /// Issues an identity for `name`.
     pub fn identity(&self, name: &str) -> Identity {
         let (_, identity) = self.issue(name);
         identity
     }
 
-    /// The certificate of the authority, in PEM.
+    /// Returns the CA certificate in PEM format.
     pub fn pem(&self) -> String {
         self.0.pem()
     }
 
-    /// A certificate that has `names`, URIs among them, and its private key, both in PEM. The first one is its common
-    /// name, too.
+    /// Issues a certificate for `names`, which may include URIs, and returns it with its private
+    /// key in PEM format. The first name is also the common name.
     pub fn issue_pem(&self, names: &[&str]) -> (String, String) {
         self.issue_between([2000, 4000], names)
     }
 
-    /// The same, valid from the first of the `years` until before the second.
+    /// Like [`Self::issue_pem`], but valid from the start of `years[0]` to the start of `years[1]`.
     pub fn issue_between(&self, years: [i32; 2], names: &[&str]) -> (String, String) {
         let (mut params, key) = Self::params(names);
         [params.not_before, params.not_after] = years.map(|year| date_time_ymd(year, 1, 1));
@@ -60,7 +60,7 @@ impl Authority {
         (certificate.pem(), key.serialize_pem())
     }
 
-    /// The same certificate in DER.
+    /// Issues a certificate for `names` in DER format.
     pub fn issue_der(&self, names: &[&str]) -> Vec<u8> {
         let (params, key) = Self::params(names);
         let certificate = params.signed_by(&key, &self.0).expect("a certificate");
@@ -82,23 +82,23 @@ impl Authority {
         (params, key)
     }
 
-    /// Credentials that trust this authority and have no certificate, if nothing is added.
+    /// Returns a builder that trusts this CA and has no certificate yet.
     pub fn trusting(&self) -> CredentialsBuilder {
         Credentials::builder().authorities(self.pem())
     }
 
-    /// Credentials whose certificate has `names`, and that trust nobody, if nothing is added.
+    /// Returns a builder that has a certificate for `names` and trusts no CA yet.
     pub fn presenting(&self, names: &[&str]) -> CredentialsBuilder {
         let (certificate, key) = self.issue_pem(names);
         Credentials::builder().certificate(certificate, key)
     }
 
-    /// The credentials of a process whose certificate has `names`, and who trusts this authority.
+    /// Issues credentials for `names` that trust this CA.
     pub fn credentials(&self, names: &[&str]) -> Credentials {
         self.credentials_trusting(names, &[self])
     }
 
-    /// The credentials of a process whose certificate has `names`, and who trusts `authorities`.
+    /// Issues credentials for `names` that trust `authorities`.
     pub fn credentials_trusting(&self, names: &[&str], authorities: &[&Self]) -> Credentials {
         let (certificate, key) = self.issue_pem(names);
         let trusted: String = authorities
@@ -108,12 +108,12 @@ impl Authority {
         Credentials::from_pem(certificate, key, trusted).expect("valid")
     }
 
-    /// The credentials of the member `id` of a system.
+    /// Issues credentials for the system member `id`.
     pub fn member(&self, id: u32) -> Credentials {
         self.credentials(&[&format!("gorums://node/{id}")])
     }
 
-    /// A certificate for `name`, in DER, and the identity that has it.
+    /// Issues a certificate for `name` and returns it in DER format and as an identity.
     pub fn issue(&self, name: &str) -> (Vec<u8>, Identity) {
         let key = KeyPair::generate().expect("a key");
         let params = CertificateParams::new([name.to_string()]).expect("a name");

@@ -1,4 +1,4 @@
-//! Shared by the end-to-end tests: the code generated from the protos of the tests, and replicas to call with it.
+//! Fixtures for the end-to-end tests: generated code, replicas and an in-memory network.
 
 use std::thread;
 use std::time::Duration;
@@ -23,11 +23,11 @@ pub mod waiting;
 
 pub use generated::numbered;
 pub use golden::{register, streaming};
-/// The build of the runtime that the tests use, for code that they compile themselves.
+/// The runtime build that the tests link against, for tests that invoke the compiler.
 pub use gorums_runtime;
 pub use waiting::soon;
 
-/// Runs all other tasks until they wait: a paused clock advances only then.
+/// Runs all other tasks until they are idle, which is when a paused clock advances.
 pub async fn settle() {
     tokio::time::sleep(Duration::from_millis(1)).await;
 }
@@ -35,15 +35,15 @@ pub async fn settle() {
 /// Runs a test over node streams, and then over plain gRPC.
 pub async fn on_both(test: impl AsyncFn(Transport)) {
     for transport in [Transport::NodeStream, Transport::Grpc] {
-        let _named = Named(transport);
+        let _reporter = TransportReporter(transport);
         test(transport).await;
     }
 }
 
 /// Prints the transport when a test fails.
-struct Named(Transport);
+struct TransportReporter(Transport);
 
-impl Drop for Named {
+impl Drop for TransportReporter {
     fn drop(&mut self) {
         if thread::panicking() {
             eprintln!("the transport is {:?}", self.0);

@@ -1,4 +1,4 @@
-//! Members of a system that replicate a register, and call each other to do so.
+//! System members that replicate a register by calling each other.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -12,17 +12,17 @@ use crate::register::register_gorums::{
 use crate::register::{ReadRequest, State, WriteResponse};
 use crate::spec::Count;
 
-/// Keeps a state of its own, and calls all members, itself included, in handlers.
+/// A replica whose handlers make nested calls to all members, including itself.
 #[derive(Clone, Debug)]
 pub struct Member {
     id: u32,
-    /// The register on all members.
+    /// The stub for calling all members.
     pub register: RegisterConfiguration<Count>,
     state: Arc<Mutex<State>>,
 }
 
 impl Member {
-    /// The replica of this member of `system`.
+    /// Creates the replica for `system`.
     pub fn of(system: &System) -> Self {
         let configuration = system.configuration();
         let majority = configuration.size() / 2 + 1;
@@ -33,7 +33,7 @@ impl Member {
         }
     }
 
-    /// The service that serves it.
+    /// Creates the replica for `system` and wraps it in a service.
     pub fn server(system: &System) -> RegisterReplicaServer {
         RegisterReplicaServer::new(Self::of(system))
     }
@@ -53,7 +53,7 @@ impl Member {
 }
 
 impl RegisterReplica for Member {
-    /// Says who calls, and who answers.
+    /// Returns the caller's identity as the value and this member's id as the timestamp.
     async fn read_no_qc(&self, ctx: &Context, _: ReadRequest) -> Result<State, Status> {
         let caller = match (ctx.peer(), ctx.claimed_id()) {
             (Some(member), claimed) => {
@@ -82,7 +82,7 @@ impl RegisterReplica for Member {
         Ok(self.state().clone())
     }
 
-    /// Reads like `read`, but keeps its turn.
+    /// Like `read`, but without releasing the dispatch slot.
     async fn read_for_write(&self, _: &Context, _: ReadRequest) -> Result<State, Status> {
         let read = self.register.read_agreed(ReadRequest {}).await;
         let agreed = read.map_err(|error| Status::aborted(error.to_string()))?;
@@ -94,7 +94,7 @@ impl RegisterReplica for Member {
         Ok(self.store(state))
     }
 
-    /// Writes the state of a majority.
+    /// Writes the state to a majority.
     async fn write_per_node(&self, ctx: &Context, state: State) -> Result<WriteResponse, Status> {
         ctx.release();
         let written = self.register.write(state).await;
@@ -106,7 +106,7 @@ impl RegisterReplica for Member {
     }
 }
 
-/// `n` members in memory, connected to each other, with calls over `transport`.
+/// Starts `n` in-memory members that use `transport`, and waits until they are connected.
 pub async fn members(transport: Transport, n: u32) -> Systems {
     let systems = testing::systems_with(
         n,
@@ -118,7 +118,7 @@ pub async fn members(transport: Transport, n: u32) -> Systems {
     systems
 }
 
-/// The register on all members, as `system` calls it.
+/// Returns the stub with which `system` calls all members.
 pub fn register(system: &System) -> RegisterConfiguration<Count> {
     Member::of(system).register
 }

@@ -1,4 +1,4 @@
-//! A network in memory, with hosts that can be killed, brought back, and made to hang.
+//! An in-memory network whose hosts can crash, restart and hang.
 
 use std::collections::HashMap;
 use std::io;
@@ -18,7 +18,7 @@ use tonic::transport::Server;
 /// How many unread bytes a connection holds.
 const CONNECTION_BUFFER: usize = 64 * 1024;
 
-/// Replicas 1, 2, 3, ... with connections between them and their clients.
+/// An in-memory network of replicas, numbered from 1, and their clients.
 #[derive(Clone, Debug)]
 pub struct Network {
     transport: Transport,
@@ -26,16 +26,16 @@ pub struct Network {
     connections: Arc<AtomicUsize>,
 }
 
-/// An absent replica refuses connections.
+/// The state of a host. A host without an entry refuses connections.
 #[derive(Debug)]
 enum Host {
     /// Serves connections.
     Up(Replica),
-    /// Its connections carry nothing, and it neither accepts nor refuses others.
+    /// Existing connections stall, and connection attempts hang.
     Hanging(Replica),
-    /// Neither accepts nor refuses connections.
+    /// Connection attempts hang.
     Silent,
-    /// Accepts connections, and neither reads from them nor writes to them.
+    /// Accepts connections but never reads or writes.
     Stuck(Vec<DuplexStream>),
 }
 
@@ -43,12 +43,12 @@ enum Host {
 struct Replica {
     accept: mpsc::UnboundedSender<DuplexStream>,
     server: AbortHandle,
-    /// Whether the connections carry nothing. Dropped when they break.
+    /// Whether the connections are stalled. Dropping the sender closes them.
     hanging: watch::Sender<bool>,
 }
 
 impl Network {
-    /// A network without replicas, whose clients use `transport`.
+    /// Creates an empty network whose clients use `transport`.
     pub fn new(transport: Transport) -> Self {
         Self {
             transport,
@@ -57,12 +57,12 @@ impl Network {
         }
     }
 
-    /// The id of replica `number`.
+    /// Returns the id of replica `number`.
     pub fn id(number: u8) -> NodeId {
         NodeId::new(number.into())
     }
 
-    /// The address of replica `number`.
+    /// Returns the address of replica `number`.
     pub fn address(number: u8) -> String {
         format!("10.0.0.{number}:4000")
     }
@@ -89,7 +89,7 @@ impl Network {
         self.hosts().insert(number, Host::Up(replica));
     }
 
-    /// Ends replica `number`: its connections break, and new ones are refused.
+    /// Crashes replica `number`: its connections break, and new ones are refused.
     pub fn kill(&self, number: u8) {
         if let Some(Host::Up(replica) | Host::Hanging(replica)) = self.hosts().remove(&number) {
             replica.server.abort();
@@ -103,7 +103,7 @@ impl Network {
         }
     }
 
-    /// Lets nothing more through on the connections of replica `number`, and accepts no others.
+    /// Stalls the connections of replica `number` and makes connection attempts hang.
     pub fn hang(&self, number: u8) {
         let mut hosts = self.hosts();
         if let Some(Host::Up(replica)) = hosts.insert(number, Host::Silent) {
@@ -112,19 +112,19 @@ impl Network {
         }
     }
 
-    /// Makes replica `number` neither accept nor refuse connections.
+    /// Crashes replica `number` and makes connection attempts hang.
     pub fn silence(&self, number: u8) {
         self.kill(number);
         self.hosts().insert(number, Host::Silent);
     }
 
-    /// Makes replica `number` accept connections, and then do nothing.
+    /// Makes replica `number` accept connections without ever reading or writing.
     pub fn stick(&self, number: u8) {
         self.kill(number);
         self.hosts().insert(number, Host::Stuck(Vec::new()));
     }
 
-    /// A builder of a manager whose nodes are the replicas 1 to `replicas`.
+    /// Returns a manager builder for the replicas `1..=replicas`.
     pub fn manager(&self, replicas: u8) -> ManagerBuilder {
         let network = self.clone();
         let builder = Manager::builder()
@@ -135,16 +135,16 @@ impl Network {
         })
     }
 
-    /// How many connections have been made.
+    /// Returns the number of connections established so far.
     pub fn connections(&self) -> usize {
         self.connections.load(Ordering::SeqCst)
     }
 
-    /// A connection to the replica at `address`.
+    /// Connects to the replica at `address`.
     ///
     /// # Errors
     ///
-    /// When there is no such replica.
+    /// Returns an error if there is no such replica.
     pub async fn connect(self, address: SocketAddr) -> io::Result<DuplexStream> {
         let number = match address {
             SocketAddr::V4(address) => address.ip().octets()[3],

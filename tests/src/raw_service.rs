@@ -25,19 +25,19 @@ pub struct RawResponse {
 }
 
 impl RawResponse {
-    /// A response without extra headers, messages or trailers.
+    /// Creates a response without extra headers, messages or trailers.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The same with this header.
+    /// Adds a header.
     pub fn header(mut self, name: &'static str, value: &'static str) -> Self {
         let name = HeaderName::from_static(name);
         self.headers.insert(name, HeaderValue::from_static(value));
         self
     }
 
-    /// The same with one more message, after the others.
+    /// Appends a message.
     pub fn message(mut self, message: &[u8]) -> Self {
         let length = u32::try_from(message.len()).expect("a short message");
         let frame = [&[0], &length.to_be_bytes()[..], message].concat();
@@ -45,7 +45,7 @@ impl RawResponse {
         self
     }
 
-    /// The same with this trailer.
+    /// Adds a trailer.
     pub fn trailer(mut self, name: &'static str, value: &'static str) -> Self {
         let name = HeaderName::from_static(name);
         let trailers = self.trailers.get_or_insert_default();
@@ -78,7 +78,7 @@ impl http_body::Body for Frames {
     }
 }
 
-/// The service `S`, all of whose methods give one response.
+/// A stand-in for the service `S` that returns a fixed response from every method.
 #[derive(Debug)]
 pub struct RawService<S> {
     response: RawResponse,
@@ -86,7 +86,7 @@ pub struct RawService<S> {
 }
 
 impl<S: ServiceName + 'static> RawService<S> {
-    /// The service that answers with `response`.
+    /// Returns a router that answers every call with `response`.
     pub fn router(response: RawResponse) -> Router {
         Router::new().add_service(Self {
             response,

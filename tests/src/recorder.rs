@@ -24,25 +24,26 @@ use crate::register::{State, WriteResponse};
 /// A recorded request.
 #[derive(Clone, Debug)]
 pub struct Recorded {
-    /// Its target.
+    /// The request URI.
     pub uri: http::Uri,
-    /// Its headers.
+    /// The request headers.
     pub headers: http::HeaderMap,
-    /// The state that it carried.
+    /// The decoded request.
     pub state: State,
-    /// The bytes of its body.
+    /// The size of the body on the wire.
     pub bytes: usize,
 }
 
 impl Recorded {
-    /// The header of this name, as text.
+    /// Returns the value of the named header.
     pub fn header(&self, name: &str) -> Option<&str> {
         let value = self.headers.get(name)?;
         Some(value.to_str().expect("text"))
     }
 }
 
-/// A replica whose `Write` records its requests, and whose other methods return the last state written.
+/// A replica whose `Write` records its requests, and whose other methods return the last state
+/// written.
 #[derive(Clone, Debug, Default)]
 pub struct Recorder {
     recorded: Arc<Mutex<Vec<Recorded>>>,
@@ -50,23 +51,23 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// The same, with this compression of requests and replies.
+    /// Enables `encoding` for requests and replies.
     pub fn compressing(mut self, encoding: CompressionEncoding) -> Self {
         self.encodings.enable(encoding);
         self
     }
 
-    /// A router with this service.
+    /// Returns a router with this service.
     pub fn router(&self) -> Router {
         Router::new().add_service(self.clone())
     }
 
-    /// The recorded requests, in order of arrival.
+    /// Returns the recorded requests in order of arrival.
     pub fn recorded(&self) -> Vec<Recorded> {
         self.recorded.lock().expect("not poisoned").clone()
     }
 
-    /// The last request.
+    /// Returns the last request.
     pub fn last(&self) -> Recorded {
         self.recorded().pop().expect("a request came")
     }
@@ -96,7 +97,7 @@ impl Service<http::Request<Body>> for Recorder {
                 headers: parts.headers.clone(),
                 bytes: Arc::clone(&bytes),
             };
-            let request = http::Request::from_parts(parts, Counted { body, bytes });
+            let request = http::Request::from_parts(parts, CountingBody { body, bytes });
             let encodings = recorder.encodings;
             let is_write = request.uri().path().ends_with("/Write");
             Ok(if is_write {
@@ -148,12 +149,12 @@ impl UnaryService<()> for Recording {
 }
 
 /// A body whose bytes are counted.
-struct Counted {
+struct CountingBody {
     body: Body,
     bytes: Arc<AtomicUsize>,
 }
 
-impl http_body::Body for Counted {
+impl http_body::Body for CountingBody {
     type Data = <Body as http_body::Body>::Data;
     type Error = <Body as http_body::Body>::Error;
 

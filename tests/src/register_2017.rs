@@ -1,4 +1,4 @@
-//! Replicas of the register service of 2017, and its quorum functions.
+//! Replicas and quorum functions for `golden/register_2017.proto`.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -14,17 +14,17 @@ pub const LEVEL_WEAK: i32 = 1;
 /// The level of a quorum.
 pub const LEVEL_STRONG: i32 = 2;
 
-/// Stores a state, and answers after a delay.
+/// A replica that stores a state and answers reads after a delay.
 #[derive(Debug, Default)]
 pub struct Replica {
     state: Mutex<State>,
-    /// The status that it returns instead of handling requests.
+    /// If set, reads fail with this status.
     fails: Option<Status>,
     delay: Duration,
 }
 
 impl Replica {
-    /// A replica that answers with `status`.
+    /// Creates a replica whose reads fail with `status`.
     pub fn failing(status: Status) -> Self {
         Self {
             fails: Some(status),
@@ -32,7 +32,7 @@ impl Replica {
         }
     }
 
-    /// A replica that takes this long to answer.
+    /// Creates a replica that delays its reads.
     pub fn slow(milliseconds: u64) -> Self {
         Self {
             delay: Duration::from_millis(milliseconds),
@@ -115,7 +115,7 @@ impl RegisterReplica for Replica {
     }
 }
 
-/// Reads and writes with quorums of a size.
+/// A quorum spec with fixed read and write quorum sizes.
 #[derive(Clone, Copy, Debug)]
 pub struct Quorums {
     /// How many replies a read needs.
@@ -151,9 +151,10 @@ impl RegisterQuorumSpec for Quorums {
 
     fn read_correctable_qf(&self, replies: &mut Replies<State>) -> Option<Correction<State>> {
         let state = newest(replies)?.clone();
-        Some(match replies.len() < self.read {
-            true => Correction::preliminary(state, LEVEL_WEAK),
-            false => Correction::last(state, LEVEL_STRONG),
+        Some(if replies.len() < self.read {
+            Correction::preliminary(state, LEVEL_WEAK)
+        } else {
+            Correction::last(state, LEVEL_STRONG)
         })
     }
 
@@ -161,9 +162,10 @@ impl RegisterQuorumSpec for Quorums {
     fn read_prelim_qf(&self, replies: &mut Replies<State>) -> Option<Correction<State>> {
         let state = newest(replies)?.clone();
         let level = replies.len() as i32;
-        Some(match replies.len() < 2 * self.read {
-            true => Correction::preliminary(state, level),
-            false => Correction::last(state, level),
+        Some(if replies.len() < 2 * self.read {
+            Correction::preliminary(state, level)
+        } else {
+            Correction::last(state, level)
         })
     }
 
@@ -184,7 +186,7 @@ impl RegisterQuorumSpec for Quorums {
     }
 }
 
-/// A register's state.
+/// Creates a register state.
 pub fn state(value: &str, timestamp: i64) -> State {
     State {
         value: value.to_string(),

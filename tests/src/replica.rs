@@ -1,4 +1,4 @@
-//! Replicas of the register service, which behave as the test sets, and report events.
+//! Replicas of the register service that have configurable behaviour and report events.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -16,18 +16,18 @@ use crate::register::{ReadRequest, State, WriteResponse};
 use crate::spec::state;
 use crate::waiting::Events;
 
-/// What a replica does with each request. While one waits, others can be handled.
+/// The way a replica handles requests. A waiting handler releases its dispatch slot.
 #[derive(Clone, Debug)]
 pub enum Behaviour {
-    /// Handles it.
+    /// Replies immediately.
     Answer,
-    /// Handles it once the gate is open.
+    /// Replies once the gate is open.
     AnswerAfter(Gate),
     /// Fails with this status.
     Fail(Status),
     /// Fails with this status after this time.
     FailAfter(Duration, Status),
-    /// Handles it after it has blocked its thread for this time.
+    /// Blocks its thread for this time, then replies.
     Block(Duration),
     /// Answers with a value of this many bytes.
     AnswerLarge(usize),
@@ -40,24 +40,24 @@ pub enum Behaviour {
 pub struct Gate(Arc<watch::Sender<bool>>);
 
 impl Gate {
-    /// A gate that is closed.
+    /// Creates a closed gate.
     pub fn closed() -> Self {
         Self(Arc::new(watch::Sender::new(false)))
     }
 
-    /// Opens it for good.
+    /// Opens the gate permanently.
     pub fn open(&self) {
         self.0.send_replace(true);
     }
 
-    /// Waits until it is open.
+    /// Waits until the gate is open.
     pub async fn pass(&self) {
         let waiting = self.0.subscribe().wait_for(|open| *open).await.is_ok();
         assert!(waiting, "the gate holds its own sender");
     }
 }
 
-/// What happened at a replica.
+/// An event reported by a replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A request arrived, with this `grpc-timeout`, if any.
@@ -89,7 +89,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Replicas 1, 2, ..., one for each behaviour, called over `transport`.
+    /// Starts one replica per behaviour, numbered from 1.
     pub fn start(transport: Transport, behaviours: impl IntoIterator<Item = Behaviour>) -> Self {
         let (send_events, events) = Events::channel();
         let cluster = Self {
@@ -103,7 +103,7 @@ impl Cluster {
         cluster
     }
 
-    /// This many replicas that answer.
+    /// Starts replicas that reply immediately.
     pub fn answering(transport: Transport, replicas: u8) -> Self {
         Self::start(transport, (0..replicas).map(|_| Behaviour::Answer))
     }
@@ -113,7 +113,7 @@ impl Cluster {
         self.network.serve(number, self.services(number, behaviour));
     }
 
-    /// The services of a replica, to be served elsewhere. Their replies have any size.
+    /// Returns a replica's services without serving them. There is no message size limit.
     pub fn services(&self, number: u8, behaviour: Behaviour) -> Router {
         Router::from(RegisterReplicaServer::new(Replica {
             number,
@@ -124,18 +124,18 @@ impl Cluster {
         .max_message_size(usize::MAX)
     }
 
-    /// The service on the first `replicas` replicas, which are connected at the first call.
+    /// Returns a stub for the replicas `1..=replicas` that connects lazily.
     pub async fn register<Q>(&self, replicas: u8, spec: Q) -> RegisterConfiguration<Q> {
         let manager = self.network.manager(replicas).connect_lazy().await;
         RegisterConfiguration::new(manager.expect("a manager").configuration()).with_spec(spec)
     }
 
-    /// The next event.
+    /// Waits for the next event.
     pub async fn event(&mut self) -> Event {
         self.events.next().await
     }
 
-    /// Waits until each of `replicas` has had an event that is `wanted`.
+    /// Waits until each of `replicas` has reported an event that matches `wanted`.
     pub async fn wait_for(&mut self, replicas: &[u8], wanted: fn(&Event) -> Option<u8>) {
         let mut missing = replicas.to_vec();
         while !missing.is_empty() {
@@ -146,13 +146,13 @@ impl Cluster {
         }
     }
 
-    /// The events that the test has not read yet.
+    /// Takes the events that the test has not read yet.
     pub fn past_events(&mut self) -> Vec<Event> {
         self.events.past()
     }
 }
 
-/// The replica at which a request arrived.
+/// Returns the replica of an [`Event::Arrived`].
 pub fn arrived(event: &Event) -> Option<u8> {
     match event {
         Event::Arrived { replica, .. } => Some(*replica),
@@ -160,7 +160,7 @@ pub fn arrived(event: &Event) -> Option<u8> {
     }
 }
 
-/// The replica at which a request was handled.
+/// Returns the replica of an [`Event::Handled`].
 pub fn handled(event: &Event) -> Option<u8> {
     match event {
         Event::Handled { replica } => Some(*replica),
@@ -168,7 +168,7 @@ pub fn handled(event: &Event) -> Option<u8> {
     }
 }
 
-/// The replica at which a request was cancelled.
+/// Returns the replica of an [`Event::Cancelled`].
 pub fn cancelled(event: &Event) -> Option<u8> {
     match event {
         Event::Cancelled { replica } => Some(*replica),
@@ -187,7 +187,7 @@ impl Replica {
     async fn handle<T>(&self, ctx: &Context, work: impl FnOnce() -> T) -> Result<T, Status> {
         let replica = self.number;
         let timeout = ctx.metadata().get("grpc-timeout");
-        self.tell(Event::Arrived {
+        self.report(Event::Arrived {
             replica,
             timeout: timeout.map(|value| value.to_str().expect("ASCII").to_string()),
         });
@@ -195,12 +195,12 @@ impl Replica {
             biased;
             outcome = self.behave(ctx) => {
                 let outcome = outcome.map(|()| work());
-                self.tell(Event::Handled { replica });
+                self.report(Event::Handled { replica });
                 outcome
             }
             () = ctx.cancelled() => {
-                self.tell(Event::Cancelled { replica });
-                Err(Status::cancelled("nobody waits"))
+                self.report(Event::Cancelled { replica });
+                Err(Status::cancelled("the caller cancelled"))
             }
         }
     }
@@ -226,7 +226,7 @@ impl Replica {
         }
     }
 
-    fn tell(&self, event: Event) {
+    fn report(&self, event: Event) {
         // The test may have ended.
         let _ = self.events.send(event);
     }

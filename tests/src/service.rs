@@ -1,4 +1,4 @@
-//! Any service, on three replicas that are called together.
+//! Helpers for running any service on three replicas.
 
 use std::sync::{Arc, Mutex};
 
@@ -7,10 +7,10 @@ use gorums_runtime::{Configuration, Replies};
 
 use crate::network::Network;
 
-/// How many replicas there are.
+/// The number of replicas.
 pub const REPLICAS: u8 = 3;
 
-/// Starts replicas with the services that `services` makes for their numbers, and connects to all of them.
+/// Serves `services(number)` on each replica and returns the configuration of all replicas.
 pub async fn serve<R: Into<Router>>(network: Network, services: impl Fn(u8) -> R) -> Configuration {
     for number in 1..=REPLICAS {
         network.serve(number, services(number));
@@ -19,7 +19,7 @@ pub async fn serve<R: Into<Router>>(network: Network, services: impl Fn(u8) -> R
     manager.expect("a manager").configuration()
 }
 
-/// The replies of all replicas, in the order of their numbers, once each has sent one.
+/// A quorum function that waits for all replicas and returns their replies in id order.
 pub fn all<T>(replies: &mut Replies<T>) -> Option<Vec<T>> {
     if replies.len() < REPLICAS.into() {
         return None;
@@ -39,20 +39,19 @@ impl<T> Received<T> {
         self.0.lock().expect("not poisoned").push(request);
     }
 
-    /// The requests since the last look, in order of arrival.
+    /// Takes the recorded requests in order of arrival.
     pub fn take(&self) -> Vec<T> {
         std::mem::take(&mut self.0.lock().expect("not poisoned"))
     }
 }
 
-/// The same requests, for another replica to add to.
+/// Clones share the same list.
 impl<T> Clone for Received<T> {
     fn clone(&self) -> Self {
         Self(Arc::clone(&self.0))
     }
 }
 
-/// No requests.
 impl<T> Default for Received<T> {
     fn default() -> Self {
         Self(Arc::default())

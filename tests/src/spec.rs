@@ -1,4 +1,4 @@
-//! Quorum functions, and the states that they decide on.
+//! A quorum spec that counts replies.
 
 use gorums_runtime::Replies;
 
@@ -56,7 +56,7 @@ impl NumberedQuorumSpec for Count {
     }
 }
 
-/// A register's state.
+/// Creates a register state.
 pub fn state(value: &str, timestamp: i64) -> State {
     State {
         value: value.to_string(),

@@ -1,4 +1,4 @@
-//! Replicas that receive streams of messages over plain gRPC, behave as the test sets, and report what arrives.
+//! Plain gRPC replicas for client-streaming calls that report the messages they receive.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,18 +14,18 @@ use crate::network::Network;
 use crate::replica::Gate;
 use crate::waiting::Events;
 
-/// What a replica does with a stream.
+/// The way a replica handles a request stream.
 #[derive(Clone, Debug)]
 pub enum Behaviour {
-    /// Reads it to its end.
+    /// Reads the whole stream.
     Read,
     /// Reads nothing until the gate is open.
     ReadAfter(Gate),
-    /// Ends it with this after the first message.
+    /// Returns this result after the first message.
     End(Result<(), Status>),
 }
 
-/// Replicas that report what arrives.
+/// A group of replicas that report the messages they receive.
 #[derive(Debug)]
 pub struct Cluster {
     /// Their network.
@@ -39,14 +39,14 @@ struct Replica {
     number: u8,
     behaviour: Behaviour,
     arrived: mpsc::UnboundedSender<(u8, String)>,
-    /// How many streams were opened, at all replicas.
+    /// The number of streams opened across all replicas.
     streams: Arc<AtomicUsize>,
-    /// How many streams their clients ended.
+    /// The number of streams that clients finished cleanly.
     finished: Arc<AtomicUsize>,
 }
 
 impl Cluster {
-    /// Replicas 1, 2, ..., one for each behaviour.
+    /// Starts one replica per behaviour, numbered from 1.
     pub fn start(behaviours: impl IntoIterator<Item = Behaviour>) -> Self {
         let (arrived, arrivals) = Events::channel();
         let cluster = Self {
@@ -77,24 +77,24 @@ impl Cluster {
         self.network.serve(number, services);
     }
 
-    /// The next message, and where it arrived.
+    /// Waits for the next message and returns it with the number of its replica.
     pub async fn arrival(&mut self) -> (u8, String) {
         self.arrivals.awaited("a message at a replica").await
     }
 
-    /// The messages that the test has not read yet, by replica.
+    /// Takes the messages that the test has not read yet, sorted by replica.
     pub fn arrived(&mut self) -> Vec<(u8, String)> {
         let mut arrived = self.arrivals.past();
         arrived.sort();
         arrived
     }
 
-    /// How many streams were opened, at all replicas.
+    /// Returns the number of streams opened across all replicas.
     pub fn streams(&self) -> usize {
         self.replica.streams.load(Ordering::SeqCst)
     }
 
-    /// How many streams their clients ended, at all replicas.
+    /// Returns the number of streams that clients finished cleanly, across all replicas.
     pub fn finished(&self) -> usize {
         self.replica.finished.load(Ordering::SeqCst)
     }
@@ -104,7 +104,7 @@ impl Replica {
     async fn take(&self, request: Request<Streaming<Entry>>) -> Result<(), Status> {
         self.streams.fetch_add(1, Ordering::SeqCst);
         if let Some(tag) = request.metadata().get("tag") {
-            self.tell(format!("tag {}", tag.to_str().expect("ASCII")));
+            self.report(format!("tag {}", tag.to_str().expect("ASCII")));
         }
         assert!(request.metadata().get("grpc-timeout").is_none());
         if let Behaviour::ReadAfter(gate) = &self.behaviour {
@@ -112,7 +112,7 @@ impl Replica {
         }
         let mut entries = request.into_inner();
         while let Some(entry) = entries.message().await? {
-            self.tell(entry.text);
+            self.report(entry.text);
             if let Behaviour::End(end) = &self.behaviour {
                 return end.clone();
             }
@@ -121,7 +121,7 @@ impl Replica {
         Ok(())
     }
 
-    fn tell(&self, text: String) {
+    fn report(&self, text: String) {
         // The test may have ended.
         let _ = self.arrived.send((self.number, text));
     }

@@ -1,4 +1,4 @@
-//! A replica whose handlers do what their requests say, with methods of all shapes.
+//! A replica with unary, streaming and one-way methods that is scripted by its requests.
 
 use std::sync::Arc;
 
@@ -18,34 +18,34 @@ use crate::golden::streaming::{Chunk, Receipt};
 use crate::network::Network;
 use crate::waiting::Events;
 
-/// Does what the content of a chunk says, and reports it.
+/// A replica that interprets the content of each request as a command and reports events.
 #[derive(Clone, Debug)]
 pub struct Replica {
     events: mpsc::UnboundedSender<String>,
-    /// Releases a handler that waits.
+    /// Resumes a waiting handler.
     pub go_on: Arc<Notify>,
 }
 
 impl Replica {
-    /// A replica and its events.
+    /// Creates a replica and the receiver for its events.
     pub fn new() -> (Self, Events<String>) {
-        let (events, told) = Events::channel();
+        let (events, receiver) = Events::channel();
         let go_on = Arc::default();
-        (Self { events, go_on }, told)
+        (Self { events, go_on }, receiver)
     }
 
-    fn tell(&self, event: impl Into<String>) {
+    fn report(&self, event: impl Into<String>) {
         // The test may have ended.
         let _ = self.events.send(event.into());
     }
 
-    /// The next of many requests. Reports it, or how they ended.
+    /// Reads the next request and reports its content, or how the stream ended.
     async fn next(&self, requests: &mut Streaming<Chunk>) -> Result<Option<Chunk>, Status> {
         let next = requests.message().await;
         match &next {
-            Ok(Some(chunk)) => self.tell(String::from_utf8_lossy(&chunk.content)),
-            Ok(None) => self.tell("the end"),
-            Err(status) => self.tell(format!("{:?}", status.code())),
+            Ok(Some(chunk)) => self.report(String::from_utf8_lossy(&chunk.content)),
+            Ok(None) => self.report("the end"),
+            Err(status) => self.report(format!("{:?}", status.code())),
         }
         if matches!(&next, Ok(Some(chunk)) if chunk.content == b"wait to go on") {
             self.go_on.notified().await;
@@ -61,26 +61,26 @@ impl TransferReplica for Replica {
             b"fail" => return Err(Status::aborted("as asked")),
             b"metadata" => {
                 let note = ctx.metadata().get("note").expect("a note");
-                self.tell(note.to_str().expect("ASCII"));
+                self.report(note.to_str().expect("ASCII"));
             }
-            b"remaining" => self.tell(format!("{:?}", ctx.remaining())),
-            b"method" => self.tell(ctx.method().path()),
+            b"remaining" => self.report(format!("{:?}", ctx.remaining())),
+            b"method" => self.report(ctx.method().path()),
             b"wait for the caller" => {
                 assert!(!ctx.is_cancelled());
-                self.tell("waiting");
+                self.report("waiting");
                 ctx.cancelled().await;
                 assert!(ctx.is_cancelled());
-                self.tell("the caller gave up");
+                self.report("the caller gave up");
             }
             b"keep the turn" => {
-                self.tell("kept");
+                self.report("kept");
                 self.go_on.notified().await;
             }
             b"wait to go on" => {
                 ctx.release();
-                self.tell("waiting");
+                self.report("waiting");
                 self.go_on.notified().await;
-                self.tell("went on to the end");
+                self.report("went on to the end");
             }
             _ => {}
         }
@@ -108,10 +108,10 @@ impl TransferReplica for Replica {
             let content = vec![0; 1024];
             if let Err(status) = replies.send(Chunk { content }).await {
                 assert!(ctx.is_cancelled());
-                self.tell(format!("{:?}", status.code()));
+                self.report(format!("{:?}", status.code()));
                 return Err(status);
             }
-            self.tell(format!("sent {sent}"));
+            self.report(format!("sent {sent}"));
         }
         Err(Status::out_of_range("no more"))
     }
@@ -142,51 +142,51 @@ impl OneWayReplica for Replica {
         match request.text.as_str() {
             "panic" => panic!("as asked"),
             "wait" => {
-                self.tell("waiting");
+                self.report("waiting");
                 self.go_on.notified().await;
             }
             _ => {}
         }
-        self.tell(format!("{} {}", request.text, ctx.is_cancelled()));
+        self.report(format!("{} {}", request.text, ctx.is_cancelled()));
     }
 
     async fn append_per_node(&self, _: &Context, request: Entry) {
-        self.tell(request.text);
+        self.report(request.text);
     }
 
     async fn append_in_order(&self, _: &Context, request: Entry) {
         assert_ne!(request.text, "panic", "as asked");
-        self.tell(request.text);
+        self.report(request.text);
     }
 
     async fn append_in_order_per_node(&self, _: &Context, request: Entry) {
-        self.tell(request.text);
+        self.report(request.text);
     }
 
     async fn append_to(&self, _: &Context, request: Entry) {
-        self.tell(request.text);
+        self.report(request.text);
     }
 
     async fn notify(&self, _: &Context, request: Entry) {
-        self.tell(request.text);
+        self.report(request.text);
     }
 }
 
-/// One replica in memory.
+/// An in-memory replica with a connected client.
 #[derive(Debug)]
 pub struct Fixture {
-    /// The manager of its node.
+    /// The client's manager.
     pub manager: Manager,
-    /// Its node.
+    /// The stub for the replica.
     pub node: TransferNode,
     /// The replica.
     pub replica: Replica,
-    /// Its events.
+    /// The replica's events.
     pub events: Events<String>,
 }
 
 impl Fixture {
-    /// Starts it, called over `transport`.
+    /// Starts the replica and connects to it over `transport`.
     pub async fn start(transport: Transport) -> Self {
         let (replica, events) = Replica::new();
         let services = Router::new()
@@ -204,28 +204,28 @@ impl Fixture {
         }
     }
 
-    /// The connection to it.
+    /// Returns the channel to the replica.
     pub fn channel(&self) -> NodeChannel {
         self.node.as_node().channel()
     }
 
-    /// Any gRPC client.
+    /// Returns a plain tonic client.
     pub fn client(&self) -> TransferClient<NodeChannel> {
         TransferClient::new(self.channel())
     }
 
-    /// The next event of the replica.
+    /// Waits for the replica's next event.
     pub async fn event(&mut self) -> String {
         self.events.next().await
     }
 
-    /// Sends it a chunk.
+    /// Sends a chunk to the replica.
     pub async fn send(&self, content: &str) -> Result<Receipt, NodeError> {
         self.node.send(chunk(content)).await
     }
 }
 
-/// A chunk of this content.
+/// Creates a chunk with the given content.
 pub fn chunk(content: &str) -> Chunk {
     Chunk {
         content: content.into(),
