@@ -1,4 +1,4 @@
-//! Replicas of the numbered service. They do what each request wishes, and report what they handle.
+//! Replicas of the numbered service, which are scripted by their requests and report events.
 
 use gorums_runtime::server::{ReplicaServer, Router, StreamLimits};
 use gorums_runtime::{Context, ManagerBuilder, ReplySink, Transport};
@@ -14,10 +14,10 @@ use crate::replica::Gate;
 use crate::spec::Count;
 use crate::waiting::Events;
 
-/// The number of a request for a stream of one reply, of the size in the request.
+/// The request number that makes `Watch` send one reply of `size` bytes instead of `size` replies.
 pub const ONE_LARGE_REPLY: u64 = u64::MAX;
 
-/// What happened at a replica.
+/// An event reported by a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Event {
     /// A handler was started for a request.
@@ -27,7 +27,7 @@ pub enum Event {
         /// The request's number.
         number: u64,
     },
-    /// A handler has done what the request wished.
+    /// A handler has finished.
     Ended {
         /// The replica.
         replica: u8,
@@ -36,7 +36,7 @@ pub enum Event {
     },
 }
 
-/// A replica that handles each request as it wishes.
+/// A replica whose behaviour is selected by each request's `wish` field.
 #[derive(Clone, Debug)]
 pub struct Replica {
     number: u8,
@@ -44,18 +44,18 @@ pub struct Replica {
     events: mpsc::UnboundedSender<Event>,
 }
 
-/// Replicas that report what they handle.
+/// A group of replicas that report events.
 #[derive(Debug)]
 pub struct Cluster {
     /// Their network.
     pub network: Network,
-    /// Opens for the requests that wish to wait.
+    /// Blocks the handlers for `Wish::Wait` and `Wish::Release` until it is opened.
     pub gate: Gate,
     events: Events<Event>,
     send_events: mpsc::UnboundedSender<Event>,
 }
 
-/// A request that wishes to be answered.
+/// Creates a request that is answered immediately.
 pub fn request(number: u64) -> Request {
     Request {
         number,
@@ -63,7 +63,7 @@ pub fn request(number: u64) -> Request {
     }
 }
 
-/// A request with a wish.
+/// Creates a request with the given handler behaviour.
 pub fn wish(number: u64, wish: Wish) -> Request {
     Request {
         number,
@@ -73,12 +73,12 @@ pub fn wish(number: u64, wish: Wish) -> Request {
 }
 
 impl Cluster {
-    /// Replicas 1, 2, ..., called over node streams.
+    /// Starts replicas, numbered from 1, that are called over node streams.
     pub fn start(replicas: u8) -> Self {
         Self::start_on(Transport::NodeStream, replicas)
     }
 
-    /// Replicas 1, 2, ..., called over `transport`.
+    /// Starts replicas, numbered from 1, that are called over `transport`.
     pub fn start_on(transport: Transport, replicas: u8) -> Self {
         let (send_events, events) = Events::channel();
         let cluster = Self {
@@ -99,12 +99,12 @@ impl Cluster {
         self.network.serve(number, router);
     }
 
-    /// The services of replica `number`, to be served elsewhere.
+    /// Returns a router for replica `number` without serving it.
     pub fn router(&self, number: u8) -> Router {
         Router::new().add_replica(self.service(number))
     }
 
-    /// The service of replica `number`, to be set up and served elsewhere.
+    /// Returns the service of replica `number` without serving it.
     pub fn service(&self, number: u8) -> ReplicaServer<NumberedService> {
         NumberedReplicaServer::new(self.replica(number))
     }
@@ -118,29 +118,29 @@ impl Cluster {
         }
     }
 
-    /// The service on the first `replicas` replicas, whose quorum calls are decided by all of them.
+    /// Returns a stub for the replicas `1..=replicas` whose quorum calls wait for all of them.
     pub async fn numbered(&self, replicas: u8) -> NumberedConfiguration<Count> {
         let all = Count(replicas.into());
         connect(self.network.manager(replicas), all).await
     }
 
-    /// The next event.
+    /// Waits for the next event.
     pub async fn event(&mut self) -> Event {
         self.events.next().await
     }
 
-    /// The events that the test has not read yet.
+    /// Takes the events that the test has not read yet.
     pub fn past_events(&mut self) -> Vec<Event> {
         self.events.past()
     }
 
-    /// The numbers of the requests whose handlers were started at `replica` since the test last read events.
+    /// Takes the unread events and returns the request numbers dispatched at `replica`.
     pub fn began_at(&mut self, replica: u8) -> Vec<u64> {
         began_at(replica, &self.past_events())
     }
 }
 
-/// The numbers of the requests whose handlers were started at `replica`, in that order.
+/// Returns the request numbers dispatched at `replica`, in order.
 pub fn began_at(replica: u8, events: &[Event]) -> Vec<u64> {
     let began = |event: &Event| match event {
         Event::Began {
@@ -152,7 +152,7 @@ pub fn began_at(replica: u8, events: &[Event]) -> Vec<u64> {
     events.iter().filter_map(began).collect()
 }
 
-/// The service on all nodes, which are connected at the first call.
+/// Returns a stub for all nodes of `builder` that connects lazily.
 pub async fn connect(builder: ManagerBuilder, spec: Count) -> NumberedConfiguration<Count> {
     let manager = builder.connect_lazy().await.expect("a manager");
     NumberedConfiguration::new(manager.configuration()).with_spec(spec)
@@ -169,7 +169,7 @@ impl Replica {
     }
 
     fn begin(&self, request: &Request) {
-        self.tell(Event::Began {
+        self.report(Event::Began {
             replica: self.number,
             number: request.number,
         });
@@ -186,13 +186,13 @@ impl Replica {
             Wish::Panic => panic!("as wished"),
             Wish::Cancelled => ctx.cancelled().await,
         }
-        self.tell(Event::Ended {
+        self.report(Event::Ended {
             replica: self.number,
             number: request.number,
         });
     }
 
-    fn tell(&self, event: Event) {
+    fn report(&self, event: Event) {
         // The test may have ended.
         let _ = self.events.send(event);
     }
@@ -232,7 +232,7 @@ impl NumberedReplica for Replica {
         self.handle(ctx, request).await
     }
 
-    /// Sends the requested number of replies, or [one of that size](ONE_LARGE_REPLY), and then fulfils the wish.
+    /// Sends `size` replies, or [one of that size](ONE_LARGE_REPLY), and then acts on `wish`.
     async fn watch(
         &self,
         ctx: &Context,

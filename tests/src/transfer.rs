@@ -70,7 +70,7 @@ impl TransferReplica for Replica {
                 self.report("waiting");
                 ctx.cancelled().await;
                 assert!(ctx.is_cancelled());
-                self.report("the caller gave up");
+                self.report("the caller cancelled");
             }
             b"keep the turn" => {
                 self.report("kept");

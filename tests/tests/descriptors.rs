@@ -1,4 +1,4 @@
-//! A server whose process has run out of descriptors: a separate process, since the limit is for the process.
+//! File descriptor exhaustion. This has its own binary because the limit is per process.
 
 #![cfg(unix)]
 
@@ -11,7 +11,7 @@ use nix::sys::resource::{Resource, UsageWho, getrlimit, getrusage, setrlimit};
 use tests::numbered_replica::{Cluster, connect, request};
 use tests::spec::Count;
 
-/// The CPU time of the process.
+/// Returns the CPU time used by the process.
 fn used() -> Duration {
     let usage = getrusage(UsageWho::RUSAGE_SELF).expect("usage");
     let [user, system] = [usage.user_time(), usage.system_time()].map(|time| {
@@ -22,7 +22,7 @@ fn used() -> Duration {
 }
 
 #[tokio::test]
-async fn a_server_without_descriptors_waits_for_them_and_then_serves() {
+async fn accept_backs_off_and_recovers_when_descriptors_run_out() {
     const OBSERVED: Duration = Duration::from_millis(500);
     let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("limits");
     setrlimit(Resource::RLIMIT_NOFILE, 60, hard).expect("a lower limit");

@@ -1,4 +1,5 @@
-//! The memory that clients cost a server when they read nothing: a separate process, whose memory is measured.
+//! Server memory use with clients that never read. This has its own binary because it measures the
+//! whole process.
 
 use std::time::Duration;
 
@@ -20,11 +21,11 @@ static MEMORY: PeakAlloc = PeakAlloc;
 
 const MIB: usize = 1024 * 1024;
 
-/// How many bytes a peer may leave unread.
-const UNREAD: usize = 64 * MIB;
+/// The per-peer limit on unread replies.
+const MAX_UNREAD_BYTES: usize = 64 * MIB;
 
-/// One test at a time, because they share the memory.
-static ALONE: Mutex<()> = Mutex::const_new(());
+/// Serializes the tests, which share the allocator's statistics.
+static SERIAL: Mutex<()> = Mutex::const_new(());
 
 /// A message of a node stream, with the fields that these tests need.
 #[derive(Clone, PartialEq, Message)]
@@ -48,21 +49,21 @@ fn mebibyte(number: u64) -> Request {
 
 async fn serve(cluster: &Cluster) -> RunningServer {
     let limits = StreamLimits::new()
-        .peer_reply_bytes(UNREAD)
+        .peer_reply_bytes(MAX_UNREAD_BYTES)
         .stall_timeout(Duration::from_secs(2));
     let router = cluster.router(1).stream_limits(limits);
     let server = Server::new(router).bind("127.0.0.1:0").await;
     server.expect("a free port").start()
 }
 
-/// A connection of a client whose windows are closed.
+/// Connects with a stream window of zero.
 async fn closed_window(server: &RunningServer) -> Channel {
     let endpoint = Endpoint::from_shared(format!("http://{}", server.address()));
     let endpoint = endpoint.expect("a URI").initial_stream_window_size(0);
     endpoint.connect().await.expect("it is up")
 }
 
-/// Waits until the memory in use is at most this.
+/// Waits until at most `bytes` are allocated.
 async fn memory_falls_to(bytes: usize) {
     let fallen = async {
         while MEMORY.current_usage() > bytes {
@@ -86,9 +87,8 @@ async fn ended(cluster: &mut Cluster, handlers: usize) {
 }
 
 #[tokio::test]
-async fn unread_streams_whose_requests_have_ended_cost_what_a_peer_may_leave_unread_and_that_for_a_time()
- {
-    let _alone = ALONE.lock().await;
+async fn unread_replies_on_half_closed_streams_are_bounded_and_time_out() {
+    let _serial = SERIAL.lock().await;
     let mut cluster = Cluster::start(0);
     let server = serve(&cluster).await;
     let before = MEMORY.current_usage();
@@ -111,22 +111,26 @@ async fn unread_streams_whose_requests_have_ended_cost_what_a_peer_may_leave_unr
             Err(_) => refused += 1,
         }
     }
-    assert_eq!(refused, 70 - 64, "they count for as long as they are there");
+    assert_eq!(
+        refused,
+        70 - 64,
+        "half-closed streams count towards the limit"
+    );
     ended(&mut cluster, 64).await;
-    // Twice as much: the shares of streams with nothing else to read add up to the same amount.
+    // Each stream without other unread replies gets an allowance, and these can double the limit.
     assert!(
-        MEMORY.peak_usage() < before + 3 * UNREAD,
+        MEMORY.peak_usage() < before + 3 * MAX_UNREAD_BYTES,
         "{} bytes",
         MEMORY.peak_usage()
     );
-    memory_falls_to(before + UNREAD / 2).await;
+    memory_falls_to(before + MAX_UNREAD_BYTES / 2).await;
     drop(streams);
 }
 
 #[tokio::test]
-async fn unread_plain_grpc_calls_cost_what_a_peer_may_leave_unread_and_that_for_a_time() {
+async fn unread_grpc_replies_are_bounded_and_time_out() {
     const CALLS: usize = 1000;
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     let mut cluster = Cluster::start(0);
     let server = serve(&cluster).await;
     let before = MEMORY.current_usage();
@@ -140,19 +144,18 @@ async fn unread_plain_grpc_calls_cost_what_a_peer_may_leave_unread_and_that_for_
         .collect();
     ended(&mut cluster, CALLS).await;
     assert!(
-        MEMORY.peak_usage() < before + 2 * UNREAD,
+        MEMORY.peak_usage() < before + 2 * MAX_UNREAD_BYTES,
         "{} bytes",
         MEMORY.peak_usage()
     );
-    memory_falls_to(before + UNREAD / 2).await;
+    memory_falls_to(before + MAX_UNREAD_BYTES / 2).await;
     calls.iter().for_each(tokio::task::JoinHandle::abort);
 }
 
 #[tokio::test]
-async fn unread_streams_of_replies_over_plain_grpc_cost_what_a_peer_may_leave_unread_and_that_for_a_time()
- {
+async fn unread_grpc_reply_streams_are_bounded_and_time_out() {
     const CALLS: usize = 500;
-    let _alone = ALONE.lock().await;
+    let _serial = SERIAL.lock().await;
     let mut cluster = Cluster::start(0);
     let server = serve(&cluster).await;
     let before = MEMORY.current_usage();
@@ -163,12 +166,12 @@ async fn unread_streams_of_replies_over_plain_grpc_cost_what_a_peer_may_leave_un
         async move { client.watch(mebibyte(ONE_LARGE_REPLY)).await }
     });
     let responses = tokio::spawn(join_all(calls));
-    ended(&mut cluster, UNREAD / MIB / 2).await;
+    ended(&mut cluster, MAX_UNREAD_BYTES / MIB / 2).await;
     assert!(
-        MEMORY.peak_usage() < before + 3 * UNREAD,
+        MEMORY.peak_usage() < before + 3 * MAX_UNREAD_BYTES,
         "{} bytes",
         MEMORY.peak_usage()
     );
-    memory_falls_to(before + UNREAD / 2).await;
+    memory_falls_to(before + MAX_UNREAD_BYTES / 2).await;
     responses.abort();
 }

@@ -1,4 +1,4 @@
-//! How long nodes stay connected, and what remains of dropped managers.
+//! Handles keep nodes connected, and dropping the last one frees all resources.
 //!
 //! One test counts the descriptors of the process; the others release theirs.
 
@@ -23,26 +23,26 @@ const MANAGERS: usize = 25;
 
 /// The resources that may leak.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Left {
+struct Resources {
     tasks: usize,
     descriptors: usize,
 }
 
-fn left() -> Left {
+fn resources() -> Resources {
     let descriptors = std::fs::read_dir("/proc/self/fd").expect("Linux");
-    Left {
+    Resources {
         tasks: Handle::current().metrics().num_alive_tasks(),
         descriptors: descriptors.count(),
     }
 }
 
-/// Waits until no more than `before` is left.
-async fn wait_until_gone(before: Left) {
+/// Waits until resource use has returned to `before`.
+async fn wait_until_gone(before: Resources) {
     let gone = async {
-        let mut looks = tokio::time::interval(Duration::from_millis(20));
+        let mut ticks = tokio::time::interval(Duration::from_millis(20));
         loop {
-            looks.tick().await;
-            let now = left();
+            ticks.tick().await;
+            let now = resources();
             if now.tasks <= before.tasks && now.descriptors <= before.descriptors {
                 break;
             }
@@ -52,7 +52,7 @@ async fn wait_until_gone(before: Left) {
     assert!(
         in_time.is_ok(),
         "waited for {before:?}, and {:?} is left",
-        left()
+        resources()
     );
 }
 
@@ -75,7 +75,7 @@ async fn silent() -> (String, JoinHandle<()>) {
     (address, accepting)
 }
 
-/// A node whose kernel accepts connections from which nobody reads.
+/// Returns a listener that never accepts, so its connections stay in the kernel's backlog.
 fn stuck() -> (String, std::net::TcpListener) {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("bound").to_string();
@@ -92,13 +92,13 @@ async fn honest(cluster: &Cluster) -> RunningServer {
 }
 
 #[tokio::test]
-async fn of_managers_that_are_dropped_nothing_is_left_whatever_their_nodes_do() {
+async fn dropped_managers_leak_no_tasks_or_descriptors() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, []);
         let honest = honest(&cluster).await;
         let (silent, _accepting) = silent().await;
         let (stuck, _listener) = stuck();
-        let before = left();
+        let before = resources();
         for round in 0..MANAGERS {
             let builder = Manager::builder()
                 .transport(transport)
@@ -107,18 +107,18 @@ async fn of_managers_that_are_dropped_nothing_is_left_whatever_their_nodes_do() 
                 .node(NodeId::new(3), &stuck);
             let manager = builder.connect_lazy().await.expect("addresses");
             let one = RegisterConfiguration::new(manager.configuration()).with_spec(Count(1));
-            // Decided, and still in flight at the others, without a deadline.
+            // Decided calls with stragglers that have no deadline.
             one.read(ReadRequest {}).await.expect("the honest one");
             one.write(state("new", 1)).await.expect("the honest one");
-            // One-way, and detached.
+            // Detached one-way calls.
             let one_way = OneWayConfiguration::new(manager.configuration());
             one_way.append(Entry::default()).detach();
             one_way.append_in_order(Entry::default()).detach();
-            // Withdrawn.
+            // A call that is cancelled by its timeout.
             let all = RegisterConfiguration::new(manager.configuration()).with_spec(Count(3));
             let undecided = all.read(ReadRequest {}).timeout(Duration::from_millis(5));
             undecided.await.expect_err("two are silent");
-            // The last handle is the manager's, a configuration's or a node's.
+            // Vary which handle is dropped last: the manager, a configuration or a node.
             match round % 3 {
                 0 => drop((one, one_way, all, manager)),
                 1 => drop((manager, one_way, all, one)),
@@ -175,7 +175,7 @@ async fn each_kind_of_handle_keeps_its_node_connected() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_errors_of_nodes_end_with_the_last_handle() {
+async fn node_errors_end_when_the_last_handle_is_dropped() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 1);
         cluster.network.stick(2);
@@ -194,7 +194,7 @@ async fn the_errors_of_nodes_end_with_the_last_handle() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_decided_write_still_reaches_a_node_that_lags_when_the_last_handle_is_dropped() {
+async fn straggler_write_completes_after_the_last_handle_is_dropped() {
     on_both(async |transport| {
         let gate = tests::replica::Gate::closed();
         let behaviours = [Behaviour::Answer, Behaviour::AnswerAfter(gate.clone())];

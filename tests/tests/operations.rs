@@ -1,4 +1,4 @@
-//! The queries of the runbook, the alerts and the dashboard name metrics and labels that exist.
+//! Checks that the runbook, alerts and dashboard only query metrics and labels that exist.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +35,7 @@ fn series(metric: &Description) -> Vec<String> {
     }
 }
 
-/// The words of a query, without the texts of labels.
+/// Returns the identifiers in a query, excluding quoted label values.
 fn words(query: &str) -> BTreeSet<&str> {
     let outside_quotes = query.split('"').step_by(2);
     let words = outside_quotes.flat_map(|part| {
@@ -44,10 +44,11 @@ fn words(query: &str) -> BTreeSet<&str> {
     words.filter(|word| word.contains('_')).collect()
 }
 
-/// The words of PromQL and of Grafana.
-const LANGUAGE: [&str; 2] = ["histogram_quantile", "$__rate_interval"];
+/// Built-in identifiers of PromQL and Grafana.
+const BUILT_INS: [&str; 2] = ["histogram_quantile", "$__rate_interval"];
 
-/// Checks that each word of the queries is a series or a label, and returns the metrics that they name.
+/// Checks that each word of the queries is a series or a label, and returns the metrics that they
+/// name.
 fn check<'a>(queries: impl Iterator<Item = &'a str>) -> BTreeSet<&'static str> {
     let mut named = BTreeSet::new();
     for query in queries {
@@ -67,10 +68,10 @@ fn check<'a>(queries: impl Iterator<Item = &'a str>) -> BTreeSet<&'static str> {
             let is_label = of_query
                 .iter()
                 .any(|metric| metric.labels.iter().any(|it| it.replace('.', "_") == word));
-            let is_known = is_series || is_label || LANGUAGE.contains(&word);
+            let is_known = is_series || is_label || BUILT_INS.contains(&word);
             assert!(
                 is_known,
-                "{word} of {query} is no series, and no label of one"
+                "{word} of {query} is neither a series nor a label"
             );
         }
     }
@@ -78,7 +79,7 @@ fn check<'a>(queries: impl Iterator<Item = &'a str>) -> BTreeSet<&'static str> {
 }
 
 #[test]
-fn the_queries_of_the_pages_name_what_is_exported() {
+fn documented_queries_use_exported_metrics() {
     let blocks = RUNBOOK.split("```promql\n").skip(1);
     let blocks = blocks.filter_map(|block| block.split_once("```"));
     let queries: Vec<&str> = blocks
@@ -86,7 +87,7 @@ fn the_queries_of_the_pages_name_what_is_exported() {
         .collect();
     assert!(queries.len() >= 5, "{}", queries.len());
     check(queries.into_iter());
-    // Names in the text, too.
+    // Also check the metric names in the prose.
     let inline = OPERATIONS.split('`').skip(1).step_by(2);
     let names: Vec<&str> = inline
         .filter(|it| it.starts_with("gorums_client") || it.starts_with("rpc_"))
@@ -96,7 +97,7 @@ fn the_queries_of_the_pages_name_what_is_exported() {
 }
 
 #[test]
-fn the_alerts_name_what_is_exported() {
+fn alerts_use_exported_metrics() {
     let rules = ALERTS.split("expr:").skip(1);
     let queries: Vec<&str> = rules
         .map(|rule| rule.split_once("for:").expect("a duration").0)

@@ -1,4 +1,4 @@
-//! Requests keep no more memory than the server counts, and none once they are answered.
+//! Requests retain no more memory than the server accounts for, and none once they are answered.
 
 use std::sync::Mutex;
 
@@ -17,8 +17,9 @@ use tonic::codegen::http::uri::PathAndQuery;
 #[global_allocator]
 static MEMORY: PeakAlloc = PeakAlloc;
 
-/// Runs one test at a time, to the end of its runtime: the memory is that of the whole process.
-fn alone(test: impl Future<Output = ()>) {
+/// Runs one test at a time, including its runtime's shutdown, because memory is measured per
+/// process.
+fn run_serially(test: impl Future<Output = ()>) {
     static MEASURES: Mutex<()> = Mutex::new(());
     let _measures = MEASURES.lock();
     let mut runtime = Builder::new_current_thread();
@@ -54,7 +55,7 @@ fn call(request: &Request) -> StreamMessage {
     }
 }
 
-/// A large message that the server does not keep: the withdrawal of an unknown call.
+/// Returns a large message that the server discards: a cancel for an unknown call.
 fn filler() -> StreamMessage {
     let key = "gorums-cancel".to_string();
     StreamMessage {
@@ -66,8 +67,8 @@ fn filler() -> StreamMessage {
 }
 
 #[test]
-fn small_requests_that_wait_do_not_keep_the_buffers_that_they_came_in() {
-    alone(async {
+fn queued_small_requests_do_not_retain_their_receive_buffers() {
+    run_serially(async {
         const CALLS: u64 = 1000;
         let mut cluster = Cluster::start(1);
         let numbered = cluster.numbered(1).await;
@@ -86,8 +87,8 @@ fn small_requests_that_wait_do_not_keep_the_buffers_that_they_came_in() {
         let replies = grpc.streaming(requests, path, codec).await;
         let mut replies = replies.expect("a stream").into_inner();
         settle().await;
-        let kept = MEMORY.current_usage() - before;
-        assert!(kept < 8 * 1024 * 1024, "{kept} bytes are kept");
+        let retained = MEMORY.current_usage() - before;
+        assert!(retained < 8 * 1024 * 1024, "{retained} bytes are kept");
         cluster.gate.open();
         for number in 0..=CALLS {
             let reply = replies.message().await.expect("no error");
@@ -99,7 +100,7 @@ fn small_requests_that_wait_do_not_keep_the_buffers_that_they_came_in() {
 
 #[test]
 fn a_stream_does_not_keep_the_memory_of_its_largest_message() {
-    alone(async {
+    run_serially(async {
         const CLIENTS: usize = 10;
         const LARGE: usize = 3_900_000;
         let mut clients = Vec::new();
@@ -114,14 +115,17 @@ fn a_stream_does_not_keep_the_memory_of_its_largest_message() {
             assert_eq!(receipt.length, LARGE as u64);
         }
         settle().await;
-        let kept = MEMORY.current_usage().saturating_sub(before);
-        assert!(kept < LARGE, "{kept} bytes are kept for {CLIENTS} clients");
+        let retained = MEMORY.current_usage().saturating_sub(before);
+        assert!(
+            retained < LARGE,
+            "{retained} bytes are kept for {CLIENTS} clients"
+        );
     });
 }
 
 #[test]
 fn a_large_reply_is_freed_once_it_is_sent() {
-    alone(on_both(async |transport| {
+    run_serially(on_both(async |transport| {
         const LARGE: u32 = 3_900_000;
         let cluster = Cluster::start_on(transport, 1);
         let node = cluster.numbered(1).await.nodes().next().expect("a node");

@@ -1,4 +1,4 @@
-//! Calls on node streams leave nothing behind, however they end.
+//! Calls on node streams leak nothing, however they end.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ impl Calls {
         cluster.network.kill(4);
         cluster.network.stick(5);
         let builder = cluster.network.manager(5).queue_limit(256, 1024 * 1024);
-        // Stragglers of the nodes that never answer are kept, and soon reach the limit.
+        // Stragglers accumulate at the unresponsive nodes and soon reach this limit.
         let manager = builder
             .straggler_limit(256)
             .connect_lazy()
@@ -92,7 +92,7 @@ impl Calls {
                     call.await.expect_err("nobody answers");
                 }
             }
-            // With replies of several.
+            // Midway through a reply stream.
             8 => {
                 let many = Request {
                     size: 10,
@@ -113,12 +113,12 @@ impl Calls {
                 let _error = responses.next().now_or_never();
                 settle().await;
             }
-            // Let go.
+            // Detached.
             10 => {
                 let call = numbered.aggregate(request(number)).responses();
                 call.collect_n(1).await;
             }
-            // One-way, and waiting for room at the node that does not read.
+            // One-way, waiting for queue capacity at the stalled node.
             _ => {
                 drop(numbered.multicast(request(number)));
                 numbered.multicast(request(number)).detach();
@@ -128,7 +128,7 @@ impl Calls {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_hundred_thousand_calls_that_are_dropped_in_all_states_leave_nothing() {
+async fn calls_dropped_in_any_state_leak_no_memory() {
     const CALLS: u64 = 100_000;
     let mut cluster = Cluster::start(2);
     let calls = Calls::new(&cluster).await;
@@ -140,7 +140,7 @@ async fn a_hundred_thousand_calls_that_are_dropped_in_all_states_leave_nothing()
             assert_eq!(calls.manager.calls_in_flight(), 0, "after {number} calls");
             cluster.past_events();
         }
-        // By then, reusable memory has been allocated, and the work at the bad nodes has reached its limits.
+        // By now, buffers have warmed up and the queues of the faulty nodes are full.
         if number == CALLS / 2 {
             memory = MEMORY.current_usage();
         }
@@ -162,11 +162,11 @@ async fn a_call_is_in_flight_until_it_ends() {
     let numbered = NumberedConfiguration::new(manager.configuration()).with_spec(Count(3));
     let never_polled = numbered.quorum(request(1)).into_future();
     assert_eq!(manager.calls_in_flight(), 0);
-    let withdrawn = numbered.quorum(wish(2, Wish::Wait)).start();
+    let cancelled = numbered.quorum(wish(2, Wish::Wait)).start();
     let decided = numbered.quorum(wish(3, Wish::Wait)).start();
     settle().await;
     assert_eq!(manager.calls_in_flight(), 2);
-    drop(withdrawn);
+    drop(cancelled);
     settle().await;
     assert_eq!(manager.calls_in_flight(), 1);
     cluster.gate.open();

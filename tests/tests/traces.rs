@@ -39,7 +39,7 @@ impl Traces {
             .with_simple_exporter(exporter.clone())
             .build();
         let layer = tracing_opentelemetry::layer().with_tracer(provider.tracer("tests"));
-        // HTTP/2 has spans of its own.
+        // Exclude the spans of h2.
         let ours = Targets::new()
             .with_target("gorums_runtime", Level::DEBUG)
             .with_target("traces", Level::INFO);
@@ -51,8 +51,8 @@ impl Traces {
         }
     }
 
-    /// The spans that have ended since the last time, as lines: a span's kind and name, indented by how many spans it is in.
-    /// Those of a trace are in the order of their names, each before those in it.
+    /// Takes the finished spans and renders each trace as an indented tree, with one line of kind
+    /// and name per span. Siblings are sorted by name.
     async fn trees(&self) -> Vec<Vec<String>> {
         settle().await;
         let spans = self.exporter.get_finished_spans().expect("an exporter");
@@ -102,7 +102,7 @@ fn add(
     }
 }
 
-/// Three members that carry the trace context, to each other and to their clients.
+/// Starts three members that propagate the trace context.
 async fn members(transport: Transport) -> Systems {
     let systems = testing::systems_with(
         3,
@@ -176,7 +176,7 @@ async fn each_type_of_call_is_the_parent_of_its_handlers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_is_inside_of_the_span_in_which_it_is_made() {
+async fn call_span_is_a_child_of_the_current_span() {
     let cluster = numbered_replica::Cluster::start(0);
     let router = cluster.router(1).intercept(TraceContext);
     cluster.network.serve(1, router);
@@ -196,7 +196,7 @@ async fn a_call_is_inside_of_the_span_in_which_it_is_made() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_of_a_server_to_its_client_is_the_parent_of_the_clients_handler() {
+async fn reverse_call_span_is_the_parent_of_the_client_handler() {
     let cluster = numbered_replica::Cluster::start(0);
     let clients = Clients::with_options(|options| options.intercept(TraceContext));
     cluster
@@ -220,7 +220,7 @@ async fn a_call_of_a_server_to_its_client_is_the_parent_of_the_clients_handler()
     assert_eq!(traces.trees().await, [expected]);
 }
 
-/// Sends entries of its own.
+/// An interceptor that adds fixed metadata entries.
 struct Entries(&'static [(&'static str, &'static str)]);
 
 impl ClientInterceptor for Entries {
@@ -234,7 +234,7 @@ impl ClientInterceptor for Entries {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_client_sends_that_is_no_trace_context_is_ignored() {
+async fn malformed_traceparent_is_ignored() {
     on_both(async |transport| {
         let cluster = numbered_replica::Cluster::start_on(transport, 0);
         let router: Router = cluster.router(1).intercept(TraceContext);
@@ -264,11 +264,11 @@ async fn what_a_client_sends_that_is_no_trace_context_is_ignored() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_spans_of_a_call_that_fails_say_so() {
+async fn failed_call_marks_its_spans_as_errors() {
     on_both(async |transport| {
         for (status, at_handler) in [
             (Status::internal("broken"), Some("INTERNAL")),
-            // The caller's own fault.
+            // `NotFound` is not a server error.
             (Status::not_found("none"), None),
         ] {
             let cluster = Cluster::start(transport, [Behaviour::Fail(status)]);

@@ -38,27 +38,27 @@ const HANDLER: &str = "handler";
 
 type Fields = BTreeMap<String, String>;
 
-/// The spans and events, in the order in which they start.
+/// A layer that records spans and events in order.
 #[derive(Clone, Debug, Default)]
-struct Told(Arc<Mutex<Vec<Entry>>>);
+struct Recorder(Arc<Mutex<Vec<Entry>>>);
 
 /// A span or an event.
 #[derive(Clone, Debug)]
 struct Entry {
     span: Option<Id>,
-    /// The name of the span around it.
+    /// The name of the enclosing span.
     inside: Option<&'static str>,
     name: String,
     level: Level,
     fields: Fields,
 }
 
-impl Told {
+impl Recorder {
     /// Records spans and events on this thread until the guard is dropped.
     fn listen() -> (Self, DefaultGuard) {
-        let told = Self::default();
-        let subscriber = tracing_subscriber::registry().with(told.clone());
-        (told, tracing::subscriber::set_default(subscriber))
+        let recorder = Self::default();
+        let subscriber = tracing_subscriber::registry().with(recorder.clone());
+        (recorder, tracing::subscriber::set_default(subscriber))
     }
 
     /// The spans of calls.
@@ -93,8 +93,8 @@ impl Told {
             .collect()
     }
 
-    /// Forgets what was recorded.
-    fn forget(&self) {
+    /// Clears the recorded entries.
+    fn clear(&self) {
         self.0.lock().expect("not poisoned").clear();
     }
 
@@ -103,7 +103,7 @@ impl Told {
     }
 }
 
-impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Told {
+impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Recorder {
     fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, context: Context<'_, S>) {
         let metadata = attributes.metadata();
         if metadata.target().starts_with("gorums_runtime") {
@@ -123,7 +123,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Told {
         let mut fields = Collect::default();
         values.record(&mut fields);
         let mut entries = self.0.lock().expect("not poisoned");
-        // Ids are reused: the last span with this one is meant.
+        // Span ids are reused, so find the most recent match.
         let mut spans = entries.iter_mut().rev();
         if let Some(span) = spans.find(|entry| entry.span.as_ref() == Some(id)) {
             span.fields.extend(fields.0);
@@ -182,11 +182,11 @@ async fn a_decided_call_is_a_span_with_an_event_for_each_reply() {
         let cluster = Cluster::answering(transport, 2);
         let configuration = configuration(&cluster, 2).await;
         let register = RegisterConfiguration::new(configuration.clone()).with_spec(Count(2));
-        let (told, _guard) = Told::listen();
+        let (recorder, _guard) = Recorder::listen();
         let call = register.read(ReadRequest {});
         call.timeout(Duration::from_secs(1)).await.expect("both");
-        let [span] = &told.spans()[..] else {
-            panic!("one span: {told:?}");
+        let [span] = &recorder.spans()[..] else {
+            panic!("one span: {recorder:?}");
         };
         assert_eq!(
             (span.name.as_str(), span.level),
@@ -205,7 +205,7 @@ async fn a_decided_call_is_a_span_with_an_event_for_each_reply() {
             ("gorums.outcome", "decided"),
         ]);
         assert_eq!(span.fields, expected);
-        let mut replies = told.events();
+        let mut replies = recorder.events();
         replies.sort_by_key(|reply| reply.fields["gorums.node.id"].clone());
         for (number, reply) in (1..).zip(&replies) {
             assert_eq!((reply.name.as_str(), reply.level), ("reply", Level::TRACE));
@@ -224,21 +224,21 @@ async fn a_decided_call_is_a_span_with_an_event_for_each_reply() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_incomplete_call_tells_how_its_nodes_failed() {
+async fn incomplete_call_emits_an_event_per_failed_node() {
     on_both(async |transport| {
         let broken = Behaviour::FailAfter(Duration::from_millis(5), Status::internal("broken"));
         let cluster = Cluster::start(transport, [broken]);
         let register =
             RegisterConfiguration::new(configuration(&cluster, 2).await).with_spec(Count(2));
-        let (told, _guard) = Told::listen();
+        let (recorder, _guard) = Recorder::listen();
         let call = register.read(ReadRequest {});
         call.await.expect_err("none is left");
         assert_eq!(
-            told.outcomes(),
+            recorder.outcomes(),
             [("quorum_call".into(), "incomplete".into())]
         );
-        assert!(!told.spans()[0].fields.contains_key("gorums.deadline"));
-        let failures = told.events();
+        assert!(!recorder.spans()[0].fields.contains_key("gorums.deadline"));
+        let failures = recorder.events();
         assert_eq!(failures.len(), 2);
         for failure in &failures {
             assert_eq!(
@@ -263,16 +263,16 @@ async fn an_incomplete_call_tells_how_its_nodes_failed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_is_dropped_is_cancelled_and_one_that_never_started_is_nothing() {
+async fn dropped_call_is_cancelled_and_unstarted_call_has_no_span() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [silent()]);
         let configuration = configuration(&cluster, 1).await;
         let register = RegisterConfiguration::new(configuration.clone()).with_spec(Count(1));
         let caller = Caller::new(configuration, ());
         let node = register.node(Network::id(1)).expect("a node");
-        let (told, _guard) = Told::listen();
+        let (recorder, _guard) = Recorder::listen();
         drop(register.read(ReadRequest {}));
-        assert!(told.spans().is_empty());
+        assert!(recorder.spans().is_empty());
         let mut calls = (
             register.read(ReadRequest {}).into_future(),
             node.read_no_qc(ReadRequest {}).into_future(),
@@ -282,22 +282,22 @@ async fn a_call_that_is_dropped_is_cancelled_and_one_that_never_started_is_nothi
         assert!((&mut calls.0).now_or_never().is_none());
         assert!((&mut calls.1).now_or_never().is_none());
         assert!(calls.2.next().now_or_never().is_none());
-        let outcomes = told.outcomes();
+        let outcomes = recorder.outcomes();
         assert_eq!(outcomes.len(), 4);
         assert!(outcomes.iter().all(|(_, outcome)| outcome.is_empty()));
         drop(calls);
-        let mut outcomes = told.outcomes();
+        let mut outcomes = recorder.outcomes();
         outcomes.sort_unstable();
         let cancelled = ["multicast", "node_call", "quorum_call", "responses"];
         assert_eq!(
             outcomes,
             cancelled.map(|name| (name.into(), "cancelled".into()))
         );
-        assert!(told.events().is_empty());
+        assert!(recorder.events().is_empty());
         drop(register.read(ReadRequest {}).start());
         tests::settle().await;
         assert_eq!(
-            told.outcomes()[4],
+            recorder.outcomes()[4],
             ("quorum_call".into(), "cancelled".into())
         );
     })
@@ -305,26 +305,26 @@ async fn a_call_that_is_dropped_is_cancelled_and_one_that_never_started_is_nothi
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_way_to_call_has_its_span_and_tells_how_it_ended() {
+async fn every_call_type_has_a_span_with_its_outcome() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [Behaviour::Answer, silent()]);
         let (two, three) = (
             configuration(&cluster, 2).await,
             configuration(&cluster, 3).await,
         );
-        let hurried = CallOptions::new().timeout(Duration::from_millis(50));
-        let caller = Caller::new(two.clone(), ()).with_options(hurried);
+        let with_timeout = CallOptions::new().timeout(Duration::from_millis(50));
+        let caller = Caller::new(two.clone(), ()).with_options(with_timeout);
         let one = caller.node(Network::id(1)).expect("a node");
         let down = three.node(Network::id(3));
         let down = NodeCaller::new(down.expect("a node"));
         let register = RegisterConfiguration::new(two).with_spec(Count(1));
-        let (told, _guard) = Told::listen();
+        let (recorder, _guard) = Recorder::listen();
         let node = register.node(Network::id(1)).expect("a node");
         node.read_no_qc(ReadRequest {}).await.expect("a reply");
-        let span = &told.spans()[0];
+        let span = &recorder.spans()[0];
         assert_eq!(span.fields["gorums.node.id"], "1");
         assert_eq!(span.fields["server.address"], "10.0.0.1");
-        assert_eq!(told.events()[0].inside, Some("node_call"));
+        assert_eq!(recorder.events()[0].inside, Some("node_call"));
 
         let read = || AggregateCall::<Read>::new(&caller, ReadRequest {});
         let responses: Vec<_> = read().responses().collect().await;
@@ -350,7 +350,7 @@ async fn each_way_to_call_has_its_span_and_tells_how_it_ended() {
             ("unicast", "failed"),
         ];
         let expected = expected.map(|(name, outcome)| (name.to_string(), outcome.to_string()));
-        assert_eq!(told.outcomes(), expected);
+        assert_eq!(recorder.outcomes(), expected);
     })
     .await;
 }
@@ -361,12 +361,15 @@ async fn a_call_is_inside_the_span_of_its_caller_and_a_panic_is_its_outcome() {
         let cluster = Cluster::answering(transport, 1);
         let register =
             RegisterConfiguration::new(configuration(&cluster, 1).await).with_spec(Count(1));
-        let (told, _guard) = Told::listen();
+        let (recorder, _guard) = Recorder::listen();
         let handle =
             tracing::info_span!("caller").in_scope(|| register.write(state("panic", 1)).start());
         handle.await.expect_err("a panic");
-        assert_eq!(told.spans()[0].inside, Some("caller"));
-        assert_eq!(told.outcomes(), [("quorum_call".into(), "panicked".into())]);
+        assert_eq!(recorder.spans()[0].inside, Some("caller"));
+        assert_eq!(
+            recorder.outcomes(),
+            [("quorum_call".into(), "panicked".into())]
+        );
     })
     .await;
 }
@@ -376,7 +379,7 @@ async fn a_handler_is_a_span_that_names_its_caller_and_contains_the_calls_that_i
     on_both(async |transport| {
         let systems = members(transport, 2).await;
         let register = register(&systems.system(Network::id(1)));
-        let (told, _guard) = Told::listen();
+        let (recorder, _guard) = Recorder::listen();
         register.read(ReadRequest {}).await.expect("a majority");
         let of = |method: &str, entries: Vec<Entry>| -> Vec<Entry> {
             let entries = entries.into_iter();
@@ -393,7 +396,7 @@ async fn a_handler_is_a_span_that_names_its_caller_and_contains_the_calls_that_i
             ("rpc.method", "register.Register/Read"),
             ("gorums.peer.id", "1"),
         ]);
-        let handlers = of("register.Register/Read", told.handlers());
+        let handlers = of("register.Register/Read", recorder.handlers());
         assert_eq!(handlers.len(), 2);
         for handler in handlers {
             assert_eq!(
@@ -401,7 +404,7 @@ async fn a_handler_is_a_span_that_names_its_caller_and_contains_the_calls_that_i
                 (Level::DEBUG, expected.clone())
             );
         }
-        let nested = of("register.Register/ReadAgreed", told.spans());
+        let nested = of("register.Register/ReadAgreed", recorder.spans());
         assert_eq!(nested.len(), 2);
         for call in nested {
             assert_eq!(call.inside, Some(HANDLER));
@@ -411,14 +414,14 @@ async fn a_handler_is_a_span_that_names_its_caller_and_contains_the_calls_that_i
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_that_blocks_its_thread_is_named() {
+async fn handler_that_blocks_its_thread_is_reported() {
     on_both(async |transport| {
         let blocks = Behaviour::Block(Duration::from_millis(110));
         let cluster = Cluster::start(transport, [blocks]);
         let register = cluster.register(1, Count(1)).await;
-        let (told, _guard) = Told::listen();
+        let (recorder, _guard) = Recorder::listen();
         register.read(ReadRequest {}).await.expect("a reply");
-        let events = told.events().into_iter();
+        let events = recorder.events().into_iter();
         let blocked: Vec<Entry> = events
             .filter(|event| event.name == "handler_blocks_thread")
             .collect();
@@ -430,14 +433,14 @@ async fn a_handler_that_blocks_its_thread_is_named() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_that_keeps_its_turn_while_others_wait_is_reported_once() {
+async fn head_of_line_blocking_is_reported_once() {
     let mut cluster = numbered_replica::Cluster::start(1);
     let numbered = cluster.numbered(1).await;
     let node = numbered.nodes().next().expect("a node");
     let call = |request| tokio::spawn(node.call(request).into_future());
-    let (told, _guard) = Told::listen();
+    let (recorder, _guard) = Recorder::listen();
     let kept = || -> Vec<Entry> {
-        let events = told.events().into_iter();
+        let events = recorder.events().into_iter();
         events
             .filter(|event| event.name == "handler_keeps_turn")
             .collect()
@@ -473,26 +476,26 @@ async fn a_handler_that_keeps_its_turn_while_others_wait_is_reported_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_claim_without_proof_is_reported_with_what_is_claimed_and_what_is_proved() {
+async fn unproven_id_claim_is_reported_with_both_ids() {
     let [one, two, three] = [1, 2, 3].map(NodeId::new);
     let authority = Authority::new();
     let configure = move |id: NodeId, builder: SystemBuilder| {
         if id == one {
             return builder.tls(authority.member(1));
         }
-        // It alone takes its certificate for that of member 2.
+        // Member 2 has the certificate of node 3, which only its own rule maps to id 2.
         let builder = builder.tls(authority.member(3));
         builder.identify_by(move |certificate| match certificate.node_id() {
             Some(id) if id == three => Some(two),
             proved => proved,
         })
     };
-    let (told, _guard) = Told::listen();
+    let (recorder, _guard) = Recorder::listen();
     let systems = testing::systems_with(2, configure, Member::server).await;
     let systems = systems.expect("they start");
     let node = register(&systems.system(two)).node(one).expect("a member");
     node.read_no_qc(ReadRequest {}).await.expect_err("no proof");
-    let mut events = told.events().into_iter();
+    let mut events = recorder.events().into_iter();
     let refused = events.find(|event| event.name == "node_id_refused");
     let refused = refused.expect("an event");
     assert_eq!(refused.level, Level::WARN);
@@ -502,7 +505,7 @@ async fn a_claim_without_proof_is_reported_with_what_is_claimed_and_what_is_prov
 }
 
 #[tokio::test]
-async fn a_server_reports_each_handshake_that_fails_with_the_address_and_what_to_do() {
+async fn failed_handshakes_are_reported_with_address_and_remedy() {
     let authority = Authority::new();
     let cluster = numbered_replica::Cluster::start(0);
     let serve = async |credentials: Option<Credentials>| {
@@ -521,7 +524,7 @@ async fn a_server_reports_each_handshake_that_fails_with_the_address_and_what_to
         let (certificate, key) = authority.issue_between([2000, 2001], &["client"]);
         authority.trusting().certificate(certificate, key).build()
     };
-    let (told, _guard) = Told::listen();
+    let (recorder, _guard) = Recorder::listen();
     for (server, client, expected) in [
         (
             &encrypted,
@@ -554,9 +557,9 @@ async fn a_server_reports_each_handshake_that_fails_with_the_address_and_what_to
             "the client connects by TLS, and this server does not use it; give the server",
         ),
     ] {
-        // Whoever only looks whether the port is open is not reported.
-        let look = tokio::net::TcpStream::connect(server.address()).await;
-        drop(look.expect("it listens"));
+        // A TCP health probe that sends nothing is not reported.
+        let probe = tokio::net::TcpStream::connect(server.address()).await;
+        drop(probe.expect("it listens"));
         let port = Arc::new(Mutex::new(0));
         let seen = Arc::clone(&port);
         let address = format!("localhost:{}", server.address().port());
@@ -577,7 +580,7 @@ async fn a_server_reports_each_handshake_that_fails_with_the_address_and_what_to
         builder.connect().await.expect_err("TLS fails");
         let reported = async {
             loop {
-                let events = told.events().into_iter();
+                let events = recorder.events().into_iter();
                 let mut failed = events.filter(|event| event.name == "tls_handshake_failed");
                 if let Some(event) = failed.next() {
                     assert!(failed.next().is_none(), "reported twice");
@@ -592,18 +595,18 @@ async fn a_server_reports_each_handshake_that_fails_with_the_address_and_what_to
         assert_eq!(event.fields["client.address"], "127.0.0.1");
         let port = *port.lock().expect("not poisoned");
         assert_eq!(event.fields["client.port"], port.to_string());
-        told.forget();
+        recorder.clear();
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_logging_interceptor_tells_of_each_call_at_both_ends() {
+async fn logging_interceptor_logs_each_call_on_both_sides() {
     on_both(async |transport| {
         let cluster = numbered_replica::Cluster::start_on(transport, 0);
         cluster
             .network
             .serve(1, cluster.router(1).intercept(Logging));
-        let (told, _guard) = Told::listen();
+        let (recorder, _guard) = Recorder::listen();
         let manager = cluster.network.manager(1).intercept(Logging);
         let numbered = numbered_replica::connect(manager, Count(1)).await;
         let delay = Duration::from_secs(2);
@@ -612,11 +615,11 @@ async fn the_logging_interceptor_tells_of_each_call_at_both_ends() {
         tests::settle().await;
         numbered.quorum(request(2)).await.expect("a reply");
         let events = |name: &str| -> Vec<Entry> {
-            let events = told.events().into_iter();
+            let events = recorder.events().into_iter();
             events.filter(|event| event.name == name).collect()
         };
         let [late, good] = &events("called")[..] else {
-            panic!("{told:?}");
+            panic!("{recorder:?}");
         };
         assert_eq!(late.level, Level::INFO);
         let took: u64 = late.fields["duration_us"].parse().expect("a number");
@@ -653,11 +656,11 @@ async fn the_logging_interceptor_tells_of_each_call_at_both_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn handlers_that_take_turns_are_not_reported_however_many_wait() {
+async fn short_handlers_are_not_reported_despite_a_long_queue() {
     let cluster = numbered_replica::Cluster::start(1);
     let numbered = cluster.numbered(1).await;
     let node = numbered.nodes().next().expect("a node");
-    let (told, _guard) = Told::listen();
+    let (recorder, _guard) = Recorder::listen();
     let calls: Vec<_> = (0..20)
         .map(|number| {
             let call = node.call(wish(number, Wish::Cancelled));
@@ -670,16 +673,16 @@ async fn handlers_that_take_turns_are_not_reported_however_many_wait() {
     for call in calls {
         call.await.expect("no panic").expect_err("its deadline");
     }
-    let events = told.events().into_iter();
+    let events = recorder.events().into_iter();
     let kept = events.filter(|event| event.name == "handler_keeps_turn");
     assert_eq!(kept.count(), 0);
 }
 
 #[tokio::test(start_paused = true)]
-async fn members_that_wait_for_each_other_in_their_turns_are_reported_and_released_ones_are_not() {
+async fn deadlock_between_members_is_reported_unless_handlers_release() {
     let systems = members(Transport::NodeStream, 2).await;
     let register = register(&systems.system(Network::id(1)));
-    let (told, _guard) = Told::listen();
+    let (recorder, _guard) = Recorder::listen();
     let timeout = Duration::from_secs(5);
     register
         .read(ReadRequest {})
@@ -691,7 +694,7 @@ async fn members_that_wait_for_each_other_in_their_turns_are_reported_and_releas
         .timeout(timeout)
         .await
         .expect_err("its handlers keep their turns, and wait for each other");
-    let events = told.events().into_iter();
+    let events = recorder.events().into_iter();
     let kept: Vec<Entry> = events
         .filter(|event| event.name == "handler_keeps_turn")
         .collect();
@@ -704,16 +707,16 @@ async fn members_that_wait_for_each_other_in_their_turns_are_reported_and_releas
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_tells_once_of_each_peer_that_is_lost_or_back() {
-    let (told, _guard) = Told::listen();
+async fn peer_connect_and_loss_are_each_logged_once() {
+    let (recorder, _guard) = Recorder::listen();
     let peers = || -> Vec<(String, String)> {
-        let events = told.events().into_iter();
+        let events = recorder.events().into_iter();
         let mut peers: Vec<_> = events
             .filter(|event| event.level == Level::INFO)
             .map(|event| (event.name, event.fields["gorums.node.id"].clone()))
             .collect();
         peers.sort_unstable();
-        told.forget();
+        recorder.clear();
         peers
     };
     let event = |name: &str, id: &str| (name.to_owned(), id.to_owned());
@@ -728,7 +731,7 @@ async fn a_member_tells_once_of_each_peer_that_is_lost_or_back() {
 
 #[tokio::test(start_paused = true)]
 async fn accept_failures_and_the_connection_limit_warn_once_a_minute() {
-    let (told, _guard) = Told::listen();
+    let (recorder, _guard) = Recorder::listen();
     // Failures and connections alternate, each every 8 s, for 80 s.
     let incoming = futures::stream::iter(0..20).then(|n| async move {
         tokio::time::sleep(Duration::from_secs(4)).await;
@@ -742,7 +745,7 @@ async fn accept_failures_and_the_connection_limit_warn_once_a_minute() {
     let served = server.serve_connections(incoming, std::future::pending());
     served.await.expect("it serves");
     for name in ["accept_failed", "connection_limit_reached"] {
-        let events = told.events().into_iter();
+        let events = recorder.events().into_iter();
         let warnings = events.filter(|event| event.name == name && event.level == Level::WARN);
         let counts: Vec<_> = warnings
             .map(|event| event.fields["count"].clone())

@@ -1,4 +1,4 @@
-//! How the addresses of nodes are resolved.
+//! Name resolution and Unix socket addresses.
 
 use std::collections::HashMap;
 use std::io;
@@ -20,7 +20,7 @@ use tests::{on_both, settle, soon};
 use tokio::time::Instant;
 use tonic::Code;
 
-/// The names that are known now, and how often each was resolved.
+/// A fake resolver that counts lookups.
 #[derive(Clone, Default)]
 struct Names(Arc<Mutex<HashMap<String, Name>>>);
 
@@ -31,7 +31,7 @@ struct Name {
 }
 
 impl Names {
-    /// Lets `name` stand for the addresses of these replicas.
+    /// Makes `name` resolve to the addresses of these replicas.
     fn set(&self, name: &str, replicas: &[u8]) {
         let address = |number: &u8| Network::address(*number).parse().expect("an address");
         let addresses = replicas.iter().map(address).collect();
@@ -54,7 +54,7 @@ impl Names {
     }
 }
 
-/// A manager of nodes with these ids and names.
+/// Creates a manager for nodes with these ids and names.
 async fn manager(
     cluster: &Cluster,
     names: &Names,
@@ -83,7 +83,7 @@ fn node(manager: &Manager, id: u32) -> RegisterNode {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_name_that_is_not_known_yet_is_its_nodes_error() {
+async fn unresolved_name_fails_only_its_node() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 3);
         let names = Names::default();
@@ -117,7 +117,7 @@ async fn a_name_that_is_not_known_yet_is_its_nodes_error() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_addresses_of_a_name_are_tried_in_their_order() {
+async fn resolved_addresses_are_tried_in_order() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 2);
         let names = Names::default();
@@ -142,10 +142,10 @@ async fn all_addresses_of_a_name_are_tried_in_their_order() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_address_that_does_not_answer_delays_the_next_by_a_moment_and_only_once() {
+async fn unresponsive_address_only_briefly_delays_the_first_connection() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 1);
-        // One swallows what is sent to it, and the other accepts connections and says nothing.
+        // One drops all packets; the other accepts connections but never responds.
         cluster.network.silence(8);
         cluster.network.stick(9);
         let names = Names::default();
@@ -195,7 +195,7 @@ async fn a_name_is_resolved_again_when_its_node_has_moved() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_resolver_that_takes_too_long_or_panics_fails_the_attempt() {
+async fn resolver_timeout_or_panic_fails_the_attempt() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 1);
         let with = async |id: u32, builder: ManagerBuilder| {
@@ -224,7 +224,7 @@ async fn a_resolver_that_takes_too_long_or_panics_fails_the_attempt() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_id_is_derived_from_a_name_only_if_it_is_known() {
+async fn deriving_an_id_requires_a_resolvable_name() {
     let cluster = Cluster::answering(Transport::NodeStream, 1);
     let names = Names::default();
     let connect = async || {
@@ -245,7 +245,7 @@ async fn an_id_is_derived_from_a_name_only_if_it_is_known() {
 }
 
 #[tokio::test]
-async fn a_system_begins_before_the_names_of_its_members_are_known() {
+async fn system_starts_before_member_names_resolve() {
     let names = Names::default();
     let members = [(1, "member-1:4000"), (2, "member-2:4000")];
     let known = names.clone();
@@ -266,7 +266,7 @@ async fn a_system_begins_before_the_names_of_its_members_are_known() {
 
 #[cfg(unix)]
 #[tokio::test]
-async fn a_node_may_be_at_a_unix_socket() {
+async fn nodes_are_reachable_over_unix_sockets() {
     use tests::replica::{Behaviour, Cluster};
     on_both(async |transport| {
         let directory = tempfile::tempdir().expect("a directory");
@@ -297,7 +297,7 @@ async fn a_node_may_be_at_a_unix_socket() {
 
 #[cfg(unix)]
 #[tokio::test]
-async fn members_may_be_at_unix_sockets_and_replace_those_of_processes_that_were_killed() {
+async fn members_replace_stale_unix_sockets() {
     use tests::member::{Member, register};
     on_both(async |transport| {
         let directory = tempfile::tempdir().expect("a directory");
@@ -325,7 +325,7 @@ async fn members_may_be_at_unix_sockets_and_replace_those_of_processes_that_were
         assert!(error.contains("Address already in use"), "{error}");
         second.stop().await.expect("it stops");
         drop(two);
-        // Its socket is still there.
+        // The stale socket file still exists.
         let (_two, _second) = start(2).await;
         let back = one.connectivity();
         soon("the connection", back.wait_for(2))
@@ -339,7 +339,7 @@ async fn members_may_be_at_unix_sockets_and_replace_those_of_processes_that_were
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_unknown_name_does_not_stop_a_manager_that_connects_lazily() {
+async fn connect_lazy_tolerates_an_unresolved_name() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 2);
         let names = Names::default();

@@ -33,7 +33,7 @@ fn broken() -> Behaviour {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_majority_gives_all_its_replies_to_choose_from() {
+async fn majority_returns_all_collected_replies() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 5);
         let caller = caller(&cluster, 5).await;
@@ -72,7 +72,7 @@ async fn first_takes_one_successful_reply() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_function_of_the_caller_decides() {
+async fn custom_closure_decides_the_call() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 3);
         let caller = caller(&cluster, 3).await;
@@ -108,7 +108,7 @@ async fn a_call_ends_as_soon_as_its_threshold_is_out_of_reach() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_threshold_of_none_is_one() {
+async fn threshold_of_zero_is_treated_as_one() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 3);
         let caller = caller(&cluster, 3).await;
@@ -118,7 +118,7 @@ async fn a_threshold_of_none_is_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_skipped_node_is_none_of_all_and_no_success() {
+async fn skipped_nodes_are_excluded_from_all_and_do_not_count_as_replies() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 3);
         let caller = caller(&cluster, 3).await;
@@ -139,7 +139,7 @@ async fn a_skipped_node_is_none_of_all_and_no_success() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn responses_are_each_nodes_reply_or_error_once() {
+async fn responses_yield_one_result_per_node() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [Behaviour::Answer, broken(), Behaviour::Answer]);
         let caller = caller(&cluster, 4).await;
@@ -165,7 +165,7 @@ async fn responses_are_each_nodes_reply_or_error_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn at_the_deadline_the_nodes_that_have_not_answered_fail_and_responses_end() {
+async fn responses_fail_pending_nodes_at_the_deadline() {
     on_both(async |transport| {
         let silent = Behaviour::AnswerAfter(Gate::closed());
         let cluster = Cluster::start(transport, [Behaviour::Answer, silent.clone(), silent]);
@@ -183,7 +183,7 @@ async fn at_the_deadline_the_nodes_that_have_not_answered_fail_and_responses_end
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_panicking_per_node_function_fails_every_node_of_responses_and_sends_nothing() {
+async fn per_node_panic_fails_all_responses_and_sends_nothing() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 3);
         let caller = caller(&cluster, 3).await;
@@ -205,7 +205,7 @@ async fn a_panicking_per_node_function_fails_every_node_of_responses_and_sends_n
 }
 
 #[tokio::test(start_paused = true)]
-async fn responses_that_are_dropped_are_withdrawn_and_collected_ones_go_on() {
+async fn dropped_responses_are_cancelled_and_collected_ones_detached() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let silent = Behaviour::AnswerAfter(gate.clone());
@@ -231,7 +231,7 @@ async fn responses_that_are_dropped_are_withdrawn_and_collected_ones_go_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_async_call_is_sent_once_it_is_told_how_to_aggregate() {
+async fn async_call_starts_when_its_aggregation_is_chosen() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 3);
         let caller = caller(&cluster, 3).await;

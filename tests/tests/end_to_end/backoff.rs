@@ -20,7 +20,7 @@ use tonic::Code;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The first node.
+/// Returns a stub for the first node.
 async fn node(builder: ManagerBuilder) -> RegisterNode {
     let manager = builder.connect_lazy().await.expect("a manager");
     let register = RegisterConfiguration::new(manager.configuration());
@@ -28,7 +28,7 @@ async fn node(builder: ManagerBuilder) -> RegisterNode {
     register.node(id).expect("a node")
 }
 
-/// A manager of a node to which `connect` connects, and the number of connections.
+/// Returns a builder that uses `connect` as its connector, and a counter of the attempts.
 fn counting<Fut>(connect: fn() -> Fut) -> (ManagerBuilder, Arc<AtomicUsize>)
 where
     Fut: Future<Output = io::Result<tokio::io::DuplexStream>> + Send + 'static,
@@ -46,7 +46,7 @@ where
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_a_failed_attempt_calls_fail_with_its_cause_until_it_is_time_for_the_next() {
+async fn calls_fail_fast_with_the_last_error_during_backoff() {
     let (builder, attempts) = counting(|| async { Err(io::ErrorKind::ConnectionRefused.into()) });
     let node = node(builder).await;
     let fail = async || {
@@ -57,7 +57,7 @@ async fn after_a_failed_attempt_calls_fail_with_its_cause_until_it_is_time_for_t
         assert_eq!(start.elapsed(), Duration::ZERO);
         attempts.load(Ordering::SeqCst)
     };
-    // Each wait is between half and all of twice the previous one, at most four seconds.
+    // The delay doubles up to four seconds, and jitter reduces it by up to half.
     for (made, wait) in [
         (1, SECOND),
         (2, 2 * SECOND),
@@ -75,7 +75,7 @@ async fn after_a_failed_attempt_calls_fail_with_its_cause_until_it_is_time_for_t
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_share_the_outcome_of_the_attempt_that_is_under_way() {
+async fn concurrent_calls_share_one_connection_attempt() {
     let (builder, attempts) = counting(std::future::pending);
     let node = node(builder.connect_timeout(SECOND)).await;
     let start = Instant::now();
@@ -90,7 +90,7 @@ async fn calls_share_the_outcome_of_the_attempt_that_is_under_way() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_attempt_that_failed_unseen_long_ago_fails_no_call() {
+async fn stale_connection_failure_does_not_fail_new_calls() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 1);
         cluster.network.silence(1);
@@ -106,7 +106,7 @@ async fn an_attempt_that_failed_unseen_long_ago_fails_no_call() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_that_was_of_use_is_made_anew_at_once() {
+async fn previously_healthy_connection_reconnects_without_backoff() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 1);
         let node = node(cluster.network.manager(1)).await;
@@ -124,7 +124,7 @@ async fn a_connection_that_was_of_use_is_made_anew_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_comes_back_is_called_again_when_it_is_time_for_an_attempt() {
+async fn recovered_node_is_called_after_the_backoff() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 1);
         let node = node(cluster.network.manager(1)).await;
@@ -143,7 +143,7 @@ async fn a_node_that_comes_back_is_called_again_when_it_is_time_for_an_attempt()
 }
 
 #[tokio::test(start_paused = true)]
-async fn once_a_connection_was_of_use_the_waits_begin_anew() {
+async fn successful_connection_resets_the_backoff() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 0);
         let builder = cluster.network.manager(1);
@@ -167,7 +167,7 @@ async fn once_a_connection_was_of_use_the_waits_begin_anew() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn something_that_accepts_connections_only_to_drop_them_is_left_alone_for_a_while() {
+async fn immediately_closed_connections_trigger_backoff() {
     let (builder, attempts) = counting(|| async { Ok(tokio::io::duplex(1024).0) });
     let node = node(builder).await;
     for _ in 0..10 {
@@ -206,21 +206,21 @@ impl AsyncWrite for Panicking {
     }
 }
 
-/// Where a connector panics.
+/// The point at which a connector panics.
 #[derive(Clone, Copy, Debug)]
-enum Where {
+enum PanicPoint {
     AtOnce,
     WhileConnecting,
     InItsConnection,
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connector_that_panics_has_failed_once_and_is_asked_again() {
+async fn connector_panic_fails_one_attempt_and_is_retried() {
     on_both(async |transport| {
         for place in [
-            Where::AtOnce,
-            Where::WhileConnecting,
-            Where::InItsConnection,
+            PanicPoint::AtOnce,
+            PanicPoint::WhileConnecting,
+            PanicPoint::InItsConnection,
         ] {
             let cluster = Cluster::answering(transport, 1);
             let network = cluster.network.clone();
@@ -235,12 +235,12 @@ async fn a_connector_that_panics_has_failed_once_and_is_asked_again() {
                             left.checked_sub(1)
                         })
                         .is_ok();
-                    assert!(!(panics && matches!(place, Where::AtOnce)), "as asked");
+                    assert!(!(panics && matches!(place, PanicPoint::AtOnce)), "as asked");
                     let network = network.clone();
                     async move {
                         let connection: Pin<Box<dyn Connection>> = match place {
-                            Where::WhileConnecting if panics => panic!("as asked"),
-                            Where::InItsConnection if panics => Box::pin(Panicking),
+                            PanicPoint::WhileConnecting if panics => panic!("as asked"),
+                            PanicPoint::InItsConnection if panics => Box::pin(Panicking),
                             _ => Box::pin(network.connect(address).await?),
                         };
                         Ok(connection)

@@ -1,4 +1,4 @@
-//! Nodes whose responses are not what gRPC expects.
+//! Malformed gRPC responses.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,7 @@ use tests::spec::{Count, state};
 use tonic::codec::CompressionEncoding;
 use tonic::{Code, Status};
 
-/// The details of a status that are not base64.
+/// Status details that are not valid base64.
 const MALFORMED: &str = "%%%";
 
 fn in_headers() -> RawResponse {
@@ -47,7 +47,7 @@ fn in_trailers() -> RawResponse {
         .trailer("grpc-status-details-bin", MALFORMED)
 }
 
-/// The same, which tonic reads instead of this crate.
+/// Marks the response as compressed, so that tonic decodes it instead of the runtime.
 fn compressed(response: RawResponse) -> RawResponse {
     response.header("grpc-encoding", "gzip")
 }
@@ -70,7 +70,7 @@ fn network<S: ServiceName + 'static>(response: RawResponse) -> Network {
 }
 
 #[tokio::test(start_paused = true)]
-async fn malformed_details_of_a_status_neither_panic_a_quorum_call_nor_hide_the_status() {
+async fn quorum_call_keeps_the_status_despite_malformed_details() {
     for response in malformed() {
         let cluster = Cluster::answering(Transport::Grpc, 2);
         let bad = RawService::<RegisterService>::router(response.clone());
@@ -134,7 +134,7 @@ impl Correct<()> for ReadCorrectable {
 }
 
 #[tokio::test(start_paused = true)]
-async fn malformed_details_of_a_status_end_a_correctable_with_that_status() {
+async fn correctable_keeps_the_status_despite_malformed_details() {
     for response in malformed() {
         let builder = network::<RegisterService>(response).manager(1);
         let builder = builder.accept_compressed(CompressionEncoding::Gzip);
@@ -147,7 +147,7 @@ async fn malformed_details_of_a_status_end_a_correctable_with_that_status() {
     }
 }
 
-/// Decides nothing.
+/// A quorum spec that never decides.
 struct Undecided;
 
 impl CorrectablesQuorumSpec for Undecided {
@@ -170,7 +170,7 @@ impl CorrectablesQuorumSpec for Undecided {
 }
 
 #[tokio::test(start_paused = true)]
-async fn malformed_details_of_a_status_end_a_stream_of_replies_with_that_status() {
+async fn reply_stream_keeps_the_status_despite_malformed_details() {
     for response in malformed() {
         let builder = network::<CorrectablesService>(response).manager(1);
         let builder = builder.accept_compressed(CompressionEncoding::Gzip);
@@ -184,14 +184,14 @@ async fn malformed_details_of_a_status_end_a_stream_of_replies_with_that_status(
 }
 
 #[tokio::test(start_paused = true)]
-async fn malformed_details_of_a_status_end_a_stream_of_messages_with_that_status() {
+async fn request_stream_keeps_the_status_despite_malformed_details() {
     for response in malformed() {
         let builder = network::<OneWayService>(response).manager(1);
         let builder = builder.accept_compressed(CompressionEncoding::Gzip);
         let manager = builder.connect().await.expect("it is up");
         let mut errors = manager.node_errors();
         let one_way = OneWayConfiguration::new(manager.configuration());
-        // Handed over or refused, depending on how fast the node is.
+        // The send races with the node's response, so it may succeed or fail.
         let _ = one_way.append_in_order(Entry::default()).await;
         let error = errors.next().await.expect("the stream has failed");
         assert_eq!(error.code(), Code::NotFound, "{error}");
@@ -199,7 +199,7 @@ async fn malformed_details_of_a_status_end_a_stream_of_messages_with_that_status
 }
 
 #[tokio::test(start_paused = true)]
-async fn malformed_details_of_a_status_do_not_panic_tonics_own_client_on_a_nodes_channel() {
+async fn malformed_details_do_not_panic_a_tonic_client_on_a_node_channel() {
     for response in [in_headers(), in_trailers(), in_trailers().message(b"")] {
         let manager = network::<TransferService>(response)
             .manager(1)
@@ -233,7 +233,7 @@ impl ServiceName for NodeStreams {
 }
 
 #[tokio::test(start_paused = true)]
-async fn malformed_details_of_a_status_end_a_node_stream_with_that_status() {
+async fn node_stream_keeps_the_status_despite_malformed_details() {
     for response in malformed() {
         let network = Network::new(Transport::NodeStream);
         network.serve(1, RawService::<NodeStreams>::router(response));
@@ -249,11 +249,11 @@ async fn malformed_details_of_a_status_end_a_node_stream_with_that_status() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_a_nodes_long_status_a_bounded_part_is_kept() {
+async fn long_status_message_is_truncated() {
     on_both(async |transport| {
         let size = match transport {
             Transport::NodeStream => 1 << 20,
-            // As much as HTTP/2 allows.
+            // Close to the HTTP/2 header size limit.
             _ => 12 * 1024,
         };
         let status = Status::aborted("x".repeat(size));
@@ -277,7 +277,7 @@ async fn of_a_nodes_long_status_a_bounded_part_is_kept() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn long_details_of_a_nodes_status_are_dropped_and_that_is_said() {
+async fn long_status_details_are_dropped_with_a_note() {
     // A `google.rpc.Status` with one detail.
     let mut details = Vec::new();
     prost::encoding::bytes::encode(3, &vec![8; 1 << 20], &mut details);

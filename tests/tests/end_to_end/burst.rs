@@ -15,7 +15,7 @@ use tonic::transport::Server;
 const CALLS: i64 = 10_000;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_ten_thousand_calls_at_once_all_are_decided_and_all_reach_every_replica() {
+async fn ten_thousand_concurrent_calls_succeed_and_reach_every_replica() {
     on_both(async |transport| {
         let mut cluster = Cluster::start(transport, []);
         let mut addresses: Vec<SocketAddr> = Vec::new();

@@ -1,4 +1,4 @@
-//! The limits that a replica sets for its calls hold over both transports.
+//! Server-side size and time limits, on both transports.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ use tonic::metadata::MetadataMap;
 use tonic::transport::Endpoint;
 use tonic::{Code, Status};
 
-/// The node that serves the service that `set` has adjusted.
+/// Serves the service as configured by `set` and returns stubs for it.
 async fn served<R: Into<Router>>(
     cluster: &Cluster,
     set: impl FnOnce(ReplicaServer<NumberedService>) -> R,
@@ -45,7 +45,7 @@ fn sized(number: u64, size: u32) -> Request {
     }
 }
 
-/// How a stream of replies ends.
+/// Reads a reply stream to its end and returns the total padding size or the error.
 async fn end(numbered: &NumberedConfiguration<Count>, request: Request) -> Result<usize, Status> {
     let replies: Vec<_> = numbered.watch(request).responses().collect().await;
     let mut sizes = 0;
@@ -56,7 +56,7 @@ async fn end(numbered: &NumberedConfiguration<Count>, request: Request) -> Resul
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_beyond_the_limit_is_its_calls_error_and_others_go_on() {
+async fn oversized_reply_fails_only_its_call() {
     on_both(async |transport| {
         let cluster = Cluster::start_on(transport, 0);
         let (numbered, node) = served(&cluster, |it| Router::from(it).max_message_size(100)).await;
@@ -76,7 +76,7 @@ async fn a_reply_beyond_the_limit_is_its_calls_error_and_others_go_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_beyond_the_limit_is_its_calls_error_and_others_go_on() {
+async fn oversized_request_fails_only_its_call() {
     on_both(async |transport| {
         let cluster = Cluster::start_on(transport, 0);
         let (_, node) = served(&cluster, |it| Router::from(it).max_message_size(4)).await;
@@ -92,7 +92,7 @@ async fn a_request_beyond_the_limit_is_its_calls_error_and_others_go_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_compressed_message_beyond_a_limit_has_the_code_and_the_advice_of_others() {
+async fn oversized_compressed_message_gets_the_same_error() {
     let gzip = CompressionEncoding::Gzip;
     let expected = |error: NodeError, side| {
         let advice = format!(
@@ -122,7 +122,7 @@ async fn a_compressed_message_beyond_a_limit_has_the_code_and_the_advice_of_othe
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_may_take_larger_requests_than_is_usual() {
+async fn server_message_size_limit_can_be_raised() {
     const MIB: usize = 1024 * 1024;
     on_both(async |transport| {
         let network = Network::new(transport);
@@ -144,7 +144,7 @@ async fn a_replica_may_take_larger_requests_than_is_usual() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_that_takes_too_long_is_answered_deadline_exceeded() {
+async fn handler_timeout_returns_deadline_exceeded() {
     let second = Duration::from_secs(1);
     on_both(async |transport| {
         let mut cluster = Cluster::start_on(transport, 0);
@@ -163,7 +163,7 @@ async fn a_handler_that_takes_too_long_is_answered_deadline_exceeded() {
         let error = error.expect_err("too late");
         assert_eq!(error.errors()[0].code(), Code::DeadlineExceeded, "{error}");
         node.call(request(4)).await.expect("the stream goes on");
-        // The handlers still run to their ends.
+        // The handlers still run to completion.
         cluster.gate.open();
         let mut ended = Vec::new();
         while ended.len() < 4 {
@@ -178,11 +178,11 @@ async fn a_handler_that_takes_too_long_is_answered_deadline_exceeded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handlers_context_is_cancelled_when_it_takes_too_long() {
+async fn handler_timeout_cancels_the_context() {
     on_both(async |transport| {
         let mut cluster = Cluster::start_on(transport, 0);
         let (_, node) = served(&cluster, |it| it.timeout(Duration::from_secs(1))).await;
-        // It returns as soon as it is cancelled, perhaps before its caller gets the error.
+        // The handler returns on cancellation, so its reply races with the timeout error.
         let _ = node.call(wish(1, Wish::Cancelled)).await;
         let events = [cluster.event().await, cluster.event().await];
         assert!(matches!(events[1], Event::Ended { number: 1, .. }));
@@ -195,7 +195,7 @@ async fn a_handlers_context_is_cancelled_when_it_takes_too_long() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_tonic_servers_own_timeout_is_deadline_exceeded_at_the_caller() {
+async fn tonic_server_timeout_is_reported_as_deadline_exceeded() {
     use gorums_runtime::{Manager, Server};
 
     let cluster = Cluster::start(0);
@@ -217,15 +217,15 @@ async fn a_tonic_servers_own_timeout_is_deadline_exceeded_at_the_caller() {
 }
 
 #[tokio::test]
-async fn handlers_whose_callers_have_given_up_are_bounded_over_plain_grpc() {
-    const MOST: u64 = 16_384;
+async fn handlers_of_cancelled_grpc_calls_are_bounded() {
+    const MAX_CANCELLED_HANDLERS: u64 = 16_384;
     let mut cluster = Cluster::start(0);
     let server = Server::new(cluster.router(1)).bind("127.0.0.1:0").await;
     let server = server.expect("a free port").start();
     let endpoint = Endpoint::from_shared(format!("http://{}", server.address()));
     let channel = endpoint.expect("a URI").connect().await.expect("it is up");
     let client = NumberedClient::new(channel);
-    for _ in 0..MOST / 1024 {
+    for _ in 0..MAX_CANCELLED_HANDLERS / 1024 {
         let calls = (0..1024).map(|number| {
             let mut client = client.clone();
             async move { client.call(wish(number, Wish::Wait)).await }

@@ -1,4 +1,4 @@
-//! Calls that are no longer awaited, undecided or decided.
+//! Cancellation of undecided calls and of stragglers.
 
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ async fn dropping_a_node_call_cancels_it_at_the_server() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn cancel_rest_withdraws_a_decided_call_from_the_nodes_that_have_not_answered() {
+async fn cancel_rest_cancels_stragglers() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let mut cluster = Cluster::start(
@@ -75,7 +75,7 @@ async fn cancel_rest_withdraws_a_decided_call_from_the_nodes_that_have_not_answe
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_deadline_of_a_decided_call_holds_for_the_nodes_that_have_not_answered() {
+async fn deadline_applies_to_stragglers() {
     on_both(async |transport| {
         let mut cluster = Cluster::start(
             transport,
@@ -98,7 +98,7 @@ async fn the_deadline_of_a_decided_call_holds_for_the_nodes_that_have_not_answer
 }
 
 #[tokio::test(start_paused = true)]
-async fn beyond_the_limit_of_stragglers_the_oldest_is_withdrawn() {
+async fn straggler_limit_cancels_the_oldest() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let mut cluster = Cluster::start(
@@ -117,9 +117,9 @@ async fn beyond_the_limit_of_stragglers_the_oldest_is_withdrawn() {
             write.await.expect("a quorum");
             settle().await;
         }
-        let withdrawn = cluster.past_events();
-        let withdrawn = withdrawn.iter().filter_map(cancelled);
-        assert_eq!(withdrawn.collect::<Vec<_>>(), [3, 3, 3]);
+        let cancellations = cluster.past_events();
+        let cancellations = cancellations.iter().filter_map(cancelled);
+        assert_eq!(cancellations.collect::<Vec<_>>(), [3, 3, 3]);
         gate.open();
         for _ in 0..4 {
             cluster.wait_for(&[3], handled).await;
@@ -132,7 +132,7 @@ async fn beyond_the_limit_of_stragglers_the_oldest_is_withdrawn() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_calls_that_are_decided_together_as_many_go_on_as_the_limit_says() {
+async fn straggler_limit_holds_for_concurrent_calls() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let mut cluster = Cluster::start(
@@ -166,7 +166,7 @@ async fn of_calls_that_are_decided_together_as_many_go_on_as_the_limit_says() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn with_a_limit_of_none_a_decided_call_is_withdrawn_at_once() {
+async fn straggler_limit_of_zero_cancels_immediately() {
     on_both(async |transport| {
         let mut cluster = Cluster::start(
             transport,
@@ -194,7 +194,7 @@ async fn with_a_limit_of_none_a_decided_call_is_withdrawn_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ten_thousand_dropped_undecided_calls_leave_the_connections_as_they_were() {
+async fn ten_thousand_cancellations_keep_the_connections_open() {
     on_both(async |transport| {
         const CALLS: usize = 10_000;
         let gate = Gate::closed();
@@ -231,7 +231,7 @@ async fn ten_thousand_dropped_undecided_calls_leave_the_connections_as_they_were
 }
 
 #[tokio::test(start_paused = true)]
-async fn more_calls_than_a_server_takes_in_are_all_withdrawn() {
+async fn cancellation_works_beyond_the_server_concurrency_limit() {
     on_both(async |transport| {
         const CALLS: usize = 10_000;
         let mut cluster = Cluster::start(transport, [Behaviour::AnswerAfter(Gate::closed())]);
@@ -246,10 +246,10 @@ async fn more_calls_than_a_server_takes_in_are_all_withdrawn() {
         drop(calls);
         settle().await;
         let events = cluster.past_events();
-        let begun = events.iter().filter_map(arrived).count();
-        let withdrawn = events.iter().filter_map(cancelled).count();
-        assert!(begun > 0, "some calls begin");
-        assert_eq!(begun, withdrawn);
+        let started = events.iter().filter_map(arrived).count();
+        let cancellations = events.iter().filter_map(cancelled).count();
+        assert!(started > 0, "some calls begin");
+        assert_eq!(started, cancellations);
     })
     .await;
 }

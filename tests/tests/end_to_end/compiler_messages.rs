@@ -1,4 +1,4 @@
-//! What rustc says of mistakes that are easily made.
+//! Compiler diagnostics for common mistakes.
 
 use std::env::{current_exe, var_os};
 use std::fs::{self, Metadata};
@@ -30,7 +30,7 @@ fn built() -> PathBuf {
     test.parent().expect("in a directory").to_owned()
 }
 
-/// Where the crate `tests` is: its youngest build, since there may be some with other features.
+/// Returns the newest rlib of the `tests` crate. Older ones may have different features.
 fn library() -> PathBuf {
     let files = fs::read_dir(built()).expect("a directory");
     let files = files.map(|file| file.expect("a file").path());
@@ -39,8 +39,8 @@ fn library() -> PathBuf {
         name.is_some_and(|name| name.starts_with("libtests-") && name.ends_with(".rlib"))
     });
     let age = |path: &PathBuf| path.metadata().and_then(|data: Metadata| data.modified());
-    let youngest = builds.max_by_key(|path| age(path).expect("a time"));
-    youngest.expect("a build of the crate")
+    let newest = builds.max_by_key(|path| age(path).expect("a time"));
+    newest.expect("a build of the crate")
 }
 
 /// Compiles a crate that uses the crates of this test.
@@ -58,7 +58,7 @@ fn compile(directory: &Path, code: &str) -> Output {
         .expect("rustc runs")
 }
 
-/// Compiles `right`, and then `wrong`, of which rustc has to say all `parts`.
+/// Checks that `right` compiles and that `wrong` fails with a message containing all `parts`.
 fn assert_says(wrong: &str, right: &str, parts: &[&str]) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let output = compile(directory.path(), &CALLER.replace("LINE", right));
@@ -74,7 +74,7 @@ fn assert_says(wrong: &str, right: &str, parts: &[&str]) {
 }
 
 #[test]
-fn a_quorum_call_without_quorum_functions_is_an_error_that_names_with_spec() {
+fn missing_quorum_spec_suggests_with_spec() {
     assert_says(
         "RegisterConfiguration::new(configuration).read(ReadRequest {})",
         "RegisterConfiguration::new(configuration).with_spec(tests::spec::Count(2)).read(ReadRequest {})",
@@ -87,7 +87,7 @@ fn a_quorum_call_without_quorum_functions_is_an_error_that_names_with_spec() {
 }
 
 #[test]
-fn a_call_is_no_future_before_it_has_started() {
+fn spawning_an_unstarted_call_suggests_start() {
     assert_says(
         "spawn(register.read(ReadRequest {}))",
         "spawn(register.read(ReadRequest {}).into_future())",
@@ -96,7 +96,7 @@ fn a_call_is_no_future_before_it_has_started() {
 }
 
 #[test]
-fn a_replica_is_served_in_the_type_that_is_generated_for_its_service() {
+fn serving_a_bare_replica_suggests_the_generated_server() {
     assert_says(
         "system.serve(replica)",
         "system.serve(RegisterReplicaServer::new(replica))",

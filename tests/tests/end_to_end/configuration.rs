@@ -1,4 +1,4 @@
-//! Sets of nodes: set operations and orders.
+//! Set operations and sorting on configurations.
 
 use std::time::Duration;
 
@@ -58,7 +58,7 @@ async fn a_configuration_is_never_empty() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_time_to_open_a_stream_is_not_a_nodes_latency() {
+async fn latency_excludes_the_time_to_open_a_stream() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let late = Behaviour::AnswerAfter(gate.clone());
@@ -92,7 +92,7 @@ async fn the_time_to_open_a_stream_is_not_a_nodes_latency() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_nodes_that_a_call_failed_on_can_be_left_out_of_the_next() {
+async fn without_failed_removes_the_failed_nodes() {
     on_both(async |transport| {
         let broken = Behaviour::Fail(Status::internal("broken"));
         let cluster = Cluster::start(transport, [Behaviour::Answer, broken, Behaviour::Answer]);
@@ -110,7 +110,7 @@ async fn the_nodes_that_a_call_failed_on_can_be_left_out_of_the_next() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_are_sorted_by_what_calls_have_shown_of_them() {
+async fn nodes_can_be_sorted_by_latency_and_errors() {
     on_both(async |transport| {
         let gates = [(); 3].map(|()| Gate::closed());
         let behaviours = gates.iter().cloned().map(Behaviour::AnswerAfter);
@@ -157,7 +157,7 @@ async fn nodes_are_sorted_by_what_calls_have_shown_of_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_failed_in_one_way_can_be_told_from_those_that_failed_in_another() {
+async fn failed_nodes_can_be_filtered_by_status_code() {
     on_both(async |transport| {
         let broken = Behaviour::Fail(Status::internal("broken"));
         let cluster = Cluster::start(transport, [Behaviour::Answer, broken, Behaviour::Answer]);
@@ -174,7 +174,7 @@ async fn nodes_that_failed_in_one_way_can_be_told_from_those_that_failed_in_anot
 }
 
 #[tokio::test(start_paused = true)]
-async fn orders_can_be_composed_and_leave_equal_nodes_as_they_are() {
+async fn sorting_is_stable_and_composable() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 2);
         let register = cluster.register(4, Count(4)).await;

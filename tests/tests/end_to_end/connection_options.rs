@@ -1,4 +1,4 @@
-//! The options of a manager's connections, and of the messages on them.
+//! Keepalive, size limits, compression and other connection options.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ async fn register(builder: ManagerBuilder) -> RegisterConfiguration<Count> {
     RegisterConfiguration::new(configuration).with_spec(all)
 }
 
-/// A recorder as replica 1, and the service on it over plain gRPC.
+/// Serves a recorder as replica 1 and returns it with a plain gRPC stub.
 async fn recorded(
     recorder: Recorder,
     options: impl FnOnce(ManagerBuilder) -> ManagerBuilder,
@@ -35,7 +35,7 @@ async fn recorded(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_on_which_nothing_arrives_is_given_up_when_its_ping_is_not_answered() {
+async fn unanswered_ping_closes_the_connection() {
     on_both(async |transport| {
         let builder = Manager::builder()
             .address("10.0.0.1:4000")
@@ -43,7 +43,7 @@ async fn a_connection_on_which_nothing_arrives_is_given_up_when_its_ping_is_not_
             .connector(|_| async {
                 let (client, mut server) = tokio::io::duplex(64 * 1024);
                 tokio::spawn(async move {
-                    // Settings that have none, and nothing more.
+                    // Send an empty SETTINGS frame and then nothing.
                     let settings = b"\0\0\0\x04\0\0\0\0\0";
                     server.write_all(settings).await.expect("it is taken");
                     std::future::pending::<()>().await;
@@ -67,7 +67,7 @@ async fn a_connection_on_which_nothing_arrives_is_given_up_when_its_ping_is_not_
 }
 
 #[tokio::test(start_paused = true)]
-async fn pings_keep_a_connection_that_is_alive() {
+async fn answered_pings_keep_the_connection_open() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 1);
         let builder = cluster.network.manager(1);
@@ -82,7 +82,7 @@ async fn pings_keep_a_connection_that_is_alive() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_beyond_the_limit_fails_on_its_nodes_and_is_not_sent() {
+async fn oversized_request_fails_without_being_sent() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 2);
         let register = register(cluster.network.manager(2).max_message_size(100)).await;
@@ -106,7 +106,7 @@ async fn a_request_beyond_the_limit_fails_on_its_nodes_and_is_not_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_requests_of_their_own_only_those_beyond_the_limit_fail() {
+async fn only_oversized_per_node_requests_fail() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 2);
         let register = register(cluster.network.manager(2).max_message_size(100)).await;
@@ -121,12 +121,12 @@ async fn of_requests_of_their_own_only_those_beyond_the_limit_fail() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_limit_of_replies_can_be_raised_and_lowered() {
+async fn reply_size_limit_can_be_raised_and_lowered() {
     on_both(async |transport| {
         for size in [10_000, 5 * 1024 * 1024] {
             let cluster = Cluster::start(transport, [Behaviour::AnswerLarge(size)]);
             let builder = cluster.network.manager(1);
-            // A field has a key and a length besides its content.
+            // Allow for the field's tag and length prefix.
             let high = register(builder.clone().max_message_size(size + 16)).await;
             let reply = high.read(ReadRequest {}).await.expect("it fits");
             assert_eq!(reply.value.len(), size);
@@ -136,9 +136,9 @@ async fn the_limit_of_replies_can_be_raised_and_lowered() {
                 panic!("one node failed: {error}");
             };
             assert_eq!(error.code(), Code::OutOfRange);
-            let most = size - 1;
+            let max = size - 1;
             let advice =
-                format!("client's max_message_size of {most}; raise that option at the client");
+                format!("client's max_message_size of {max}; raise that option at the client");
             assert!(error.status().message().ends_with(&advice), "{error}");
         }
     })
@@ -146,7 +146,7 @@ async fn the_limit_of_replies_can_be_raised_and_lowered() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_are_compressed_as_asked_if_that_makes_them_smaller() {
+async fn requests_are_compressed_only_if_they_shrink() {
     for encoding in [CompressionEncoding::Gzip, CompressionEncoding::Zstd] {
         let recorder = Recorder::default().compressing(encoding);
         let (recorder, register) =
@@ -176,7 +176,7 @@ fn encoding_name(encoding: CompressionEncoding) -> &'static str {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_does_not_take_compressed_requests_says_so() {
+async fn unsupported_compression_returns_unimplemented() {
     let (_, register) = recorded(Recorder::default(), |builder| {
         builder.send_compressed(CompressionEncoding::Gzip)
     })
@@ -210,7 +210,7 @@ async fn nodes_compress_their_replies_only_if_that_is_accepted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_user_agent_is_put_in_front_of_our_own() {
+async fn custom_user_agent_is_prepended() {
     let (recorder, register) = recorded(Recorder::default(), |builder| {
         builder.user_agent("storage/1")
     })
@@ -222,14 +222,14 @@ async fn the_user_agent_is_put_in_front_of_our_own() {
 }
 
 #[tokio::test]
-async fn a_user_agent_that_is_no_header_is_refused() {
+async fn invalid_user_agent_is_rejected() {
     let builder = Manager::builder().address("127.0.0.1:4000");
     let error = builder.user_agent("two\nlines").connect_lazy().await;
     let error = error.expect_err("not valid");
     assert!(matches!(error, ManagerError::InvalidOptions { .. }));
-    let said = error.to_string();
-    assert!(said.contains("(127.0.0.1:4000)"), "{said}");
-    assert!(said.contains("user agent"), "{said}");
+    let message = error.to_string();
+    assert!(message.contains("(127.0.0.1:4000)"), "{message}");
+    assert!(message.contains("user agent"), "{message}");
 }
 
 #[tokio::test(start_paused = true)]

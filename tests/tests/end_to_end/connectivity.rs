@@ -1,4 +1,4 @@
-//! Which nodes of a manager are connected, and streams that are kept open.
+//! Connectivity tracking and `keep_connected`.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ async fn connected(network: &Network, replicas: u8) -> Manager {
     builder.connect_lazy().await.expect("a manager")
 }
 
-/// The next event: a node's id, and why it is disconnected.
+/// Returns the next event as a node id and, for a disconnect, its reason.
 async fn next(events: &mut ConnectivityEvents) -> (u32, Option<String>) {
     let event = soon("an event", events.next()).await.expect("an event");
     let id = event.node_id().get();
@@ -32,7 +32,7 @@ async fn next(events: &mut ConnectivityEvents) -> (u32, Option<String>) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_are_connected_without_a_call_in_whatever_order_they_start() {
+async fn nodes_connect_without_a_call_in_any_start_order() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 1);
         let manager = connected(&cluster.network, 3).await;
@@ -55,7 +55,7 @@ async fn nodes_are_connected_without_a_call_in_whatever_order_they_start() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_goes_away_while_no_call_is_made_is_noticed_and_connected_again() {
+async fn idle_disconnect_is_detected_and_reconnected() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 2);
         let manager = connected(&cluster.network, 2).await;
@@ -81,7 +81,7 @@ async fn a_node_that_goes_away_while_no_call_is_made_is_noticed_and_connected_ag
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_node_is_disconnected_within_the_keep_alives_bound() {
+async fn silent_node_is_disconnected_within_the_keepalive_timeout() {
     let cluster = Cluster::answering(Default::default(), 1);
     let manager = connected(&cluster.network, 1).await;
     let mut events = manager.connectivity().events();
@@ -96,7 +96,7 @@ async fn a_silent_node_is_disconnected_within_the_keep_alives_bound() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_are_added_and_removed_are_followed() {
+async fn added_and_removed_nodes_emit_events() {
     let cluster = Cluster::answering(Default::default(), 3);
     let manager = connected(&cluster.network, 2).await;
     let mut events = manager.connectivity().events();
@@ -120,7 +120,7 @@ async fn nodes_that_are_added_and_removed_are_followed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_id_that_is_refused_because_a_node_has_it_changes_nothing_for_that_node() {
+async fn rejected_duplicate_id_does_not_affect_the_existing_node() {
     let cluster = Cluster::answering(Default::default(), 2);
     let manager = connected(&cluster.network, 1).await;
     let connectivity = manager.connectivity();

@@ -41,9 +41,10 @@ impl Correct<Levels> for ReadCorrectable {
         let (levels, count) = (tally.spec, tally.replies.len());
         let level = *levels.0.get(count - 1)?;
         assert!(level >= 0, "asked to panic");
-        Some(match count == levels.0.len() {
-            true => Correction::last(count, level),
-            false => Correction::preliminary(count, level),
+        Some(if count == levels.0.len() {
+            Correction::last(count, level)
+        } else {
+            Correction::preliminary(count, level)
         })
     }
 }
@@ -93,7 +94,7 @@ async fn levels_rise_as_replies_arrive_until_the_last_value() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_level_can_be_waited_for_when_it_is_reached_already_and_when_the_call_is_over() {
+async fn reached_resolves_for_past_levels_and_finished_calls() {
     on_both(async |transport| {
         let (_cluster, gates, call) = gated(transport, 2, &[1, 2]).await;
         gates[0].open();
@@ -130,7 +131,7 @@ async fn a_published_level_never_falls() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn updates_are_the_values_from_the_latest_on_until_the_end() {
+async fn updates_start_with_the_latest_value() {
     on_both(async |transport| {
         let (_cluster, gates, call) = gated(transport, 3, &[1, 2, 3]).await;
         gates[0].open();
@@ -149,7 +150,7 @@ async fn updates_are_the_values_from_the_latest_on_until_the_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_ends_without_a_last_value_keeps_the_latest_and_the_error() {
+async fn failed_correctable_keeps_its_latest_value_and_error() {
     on_both(async |transport| {
         let (cluster, gates, call) = gated(transport, 2, &[1, 2]).await;
         gates[0].open();
@@ -179,7 +180,7 @@ async fn a_panicking_quorum_function_ends_its_correctable() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropping_a_correctable_withdraws_its_call() {
+async fn dropping_a_correctable_cancels_its_call() {
     on_both(async |transport| {
         let (mut cluster, _gates, call) = gated(transport, 3, &[1, 2, 3]).await;
         drop(call);
@@ -227,7 +228,7 @@ impl Correct<Newest> for ReadCorrectable {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_last_value_of_a_strong_read_is_the_newest_without_the_slowest_node() {
+async fn strong_read_returns_the_newest_value_without_the_slowest_node() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let slower = Behaviour::AnswerAfter(gate.clone());
@@ -306,8 +307,7 @@ fn download(caller: &Caller<()>, length: u64) -> AggregateCall<Download> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_streams_its_replies_counts_once_and_streams_that_all_end_end_the_call_at_once()
-{
+async fn streaming_nodes_count_once_and_the_call_ends_with_their_streams() {
     on_both(async |transport| {
         let network = Network::new(transport);
         for number in 1..=2 {

@@ -1,4 +1,4 @@
-//! Correctables whose nodes answer with streams.
+//! Correctables with streamed replies.
 
 use std::time::Duration;
 
@@ -18,14 +18,14 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::WatchStream;
 use tonic::{Code, Status};
 
-/// How a replica answers a call whose replies are a stream.
+/// The way a replica answers a streaming call.
 #[derive(Clone)]
 enum Streaming {
-    /// With each published text.
+    /// Sends each published text.
     Published(watch::Sender<String>),
-    /// With values without end.
+    /// Sends values forever.
     Endless,
-    /// With a value and then an error.
+    /// Sends one value and then fails.
     Broken,
 }
 
@@ -77,16 +77,17 @@ impl CorrectablesReplica for Streaming {
     }
 }
 
-/// Returns the latest reply, whose text is its level; it is final at this level.
+/// A spec that parses the latest reply as its level and finishes at the given level.
 struct LastAt(i32);
 
 impl CorrectablesQuorumSpec for LastAt {
     fn read_prelim_qf(&self, replies: &mut Replies<Value>) -> Option<Correction<Value>> {
         let latest = replies.take_latest()?;
         let level = latest.text.parse().unwrap_or(self.0);
-        Some(match level >= self.0 {
-            true => Correction::last(latest, level),
-            false => Correction::preliminary(latest, level),
+        Some(if level >= self.0 {
+            Correction::last(latest, level)
+        } else {
+            Correction::preliminary(latest, level)
         })
     }
 
@@ -135,7 +136,7 @@ async fn each_reply_of_a_stream_can_raise_the_level_until_the_last() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn streams_that_never_end_hold_up_neither_their_call_nor_others_to_their_nodes() {
+async fn endless_streams_block_neither_their_call_nor_other_calls() {
     on_both(async |transport| {
         let service = service(transport, Streaming::Endless).await;
         let call = service.read_prelim(value("read"));
@@ -148,7 +149,7 @@ async fn streams_that_never_end_hold_up_neither_their_call_nor_others_to_their_n
 }
 
 #[tokio::test(start_paused = true)]
-async fn streams_that_all_fail_end_their_call_at_once_with_an_error_for_each_node() {
+async fn call_fails_immediately_when_all_streams_fail() {
     on_both(async |transport| {
         let service = service(transport, Streaming::Broken).await;
         let start = Instant::now();

@@ -1,4 +1,4 @@
-//! Deadlines end calls, travel to the servers, and hold while connecting.
+//! Deadline enforcement and propagation.
 
 use std::time::Duration;
 
@@ -88,7 +88,7 @@ async fn without_a_timeout_no_deadline_is_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_expired_deadline_is_deadline_exceeded_on_every_node_whoever_notices_it_first() {
+async fn expired_deadline_is_deadline_exceeded_whichever_side_notices() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
         let register = cluster.register(3, Count(2)).await;
@@ -104,7 +104,7 @@ async fn an_expired_deadline_is_deadline_exceeded_on_every_node_whoever_notices_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_reports_the_expired_deadline_as_cancelled_has_exceeded_the_deadline() {
+async fn cancelled_status_at_the_deadline_becomes_deadline_exceeded() {
     on_both(async |transport| {
         let cluster = Cluster::start(
             transport,
@@ -123,7 +123,7 @@ async fn a_server_that_reports_the_expired_deadline_as_cancelled_has_exceeded_th
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_cancels_before_the_deadline_has_cancelled() {
+async fn cancelled_status_before_the_deadline_is_preserved() {
     on_both(async |transport| {
         let cluster = Cluster::start(
             transport,
@@ -159,7 +159,7 @@ async fn the_deadline_holds_while_connecting() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn at_its_deadline_a_call_is_withdrawn_from_the_servers() {
+async fn deadline_cancels_the_call_at_the_servers() {
     on_both(async |transport| {
         let mut cluster =
             Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
@@ -219,7 +219,7 @@ async fn a_call_whose_deadline_has_passed_when_it_starts_sends_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_timeout_beyond_the_clock_is_none() {
+async fn overflowing_timeout_means_no_deadline() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 3);
         let register = cluster.register(3, Count(2)).await;
@@ -230,7 +230,7 @@ async fn a_timeout_beyond_the_clock_is_none() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_call_ends_at_its_deadline_and_is_withdrawn() {
+async fn node_call_is_cancelled_at_its_deadline() {
     on_both(async |transport| {
         let mut cluster = Cluster::start(transport, [Behaviour::AnswerAfter(Gate::closed())]);
         let register = cluster.register(1, ()).await;
@@ -243,7 +243,7 @@ async fn a_node_call_ends_at_its_deadline_and_is_withdrawn() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_to_nodes_that_never_answer_end_each_at_its_own_deadline() {
+async fn calls_to_unresponsive_nodes_each_end_at_their_deadline() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
         let register = cluster.register(3, Count(2)).await;
@@ -260,7 +260,7 @@ async fn calls_to_nodes_that_never_answer_end_each_at_its_own_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_waited_for_its_turn_until_its_deadline_names_the_method_ahead_of_it() {
+async fn timeout_from_head_of_line_blocking_names_the_blocking_method() {
     let second = Duration::from_secs(1);
     let cluster = numbered_replica::Cluster::start(2);
     let numbered = cluster.numbered(2).await;
@@ -268,7 +268,7 @@ async fn a_call_that_waited_for_its_turn_until_its_deadline_names_the_method_ahe
     let holding = node.call(wish(1, Wish::Wait)).timeout(10 * second).start();
     tests::settle().await;
     let ahead = "the handler of an earlier call of numbered.Numbered/Call kept its turn";
-    // One of the two answers.
+    // Only one of the two nodes replies.
     let error = numbered.quorum(request(2)).timeout(second).await;
     let error = error.expect_err("it waits behind the other");
     let [late] = error.errors() else {
@@ -279,10 +279,10 @@ async fn a_call_that_waited_for_its_turn_until_its_deadline_names_the_method_ahe
     let late = node.call(request(3)).timeout(second).await;
     let late = late.expect_err("it waits behind the other");
     assert!(late.status().message().contains(ahead), "{late}");
-    // The one that has the turn has waited for nothing but itself.
+    // The call that holds the dispatch slot was not blocked by another call.
     let holding = holding.await.expect_err("the gate is closed");
     assert!(!holding.status().message().contains("turn"), "{holding}");
-    // Its handler is still there, and no other call says why it is late when nothing is ahead.
+    // Once that handler has finished, timeouts no longer mention blocking.
     cluster.gate.open();
     node.call(request(4))
         .timeout(second)
@@ -294,7 +294,7 @@ async fn a_call_that_waited_for_its_turn_until_its_deadline_names_the_method_ahe
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_waited_for_a_place_among_the_handlers_names_their_limit() {
+async fn timeout_from_the_handler_limit_names_the_limit() {
     let second = Duration::from_secs(1);
     let cluster = numbered_replica::Cluster::start(0);
     cluster.serve(1, StreamLimits::new().handlers(2));
@@ -315,7 +315,7 @@ async fn a_call_that_waited_for_a_place_among_the_handlers_names_their_limit() {
 }
 
 #[tokio::test]
-async fn a_plain_grpc_call_that_waited_for_a_place_on_its_connection_names_the_limit() {
+async fn timeout_from_max_concurrent_streams_names_the_limit() {
     let cluster = numbered_replica::Cluster::start(0);
     let server = Server::new(cluster.router(1)).configure(|it| it.max_concurrent_streams(2));
     let server = server.bind("127.0.0.1:0").await.expect("a free port");

@@ -1,4 +1,4 @@
-//! How often a request is encoded.
+//! Requests are encoded only once.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -56,7 +56,7 @@ impl Method for Write {
 impl Decide<()> for Write {
     type Output = usize;
 
-    /// How many of nine replicas have accepted the write, once all have answered.
+    /// Waits for all nine replicas and returns how many accepted the write.
     fn decide(tally: Tally<'_, Self, ()>) -> Option<usize> {
         let replies = tally.replies;
         let accepted = replies.messages().filter(|reply| reply.new).count();

@@ -1,4 +1,4 @@
-//! When a connection counts as established.
+//! A connection is established only after the server's HTTP/2 preface.
 
 use std::time::Duration;
 
@@ -10,15 +10,15 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::Instant;
 use tonic::Code;
 
-/// What a node does with a connection, once the client has said something.
+/// The node's reaction to the client's first byte.
 #[derive(Clone, Copy)]
-enum Does {
+enum Reaction {
     Answer(&'static [u8]),
     Close,
 }
 
 /// A manager of a node that accepts all connections.
-fn manager(transport: Transport, does: Does) -> ManagerBuilder {
+fn manager(transport: Transport, reaction: Reaction) -> ManagerBuilder {
     Manager::builder()
         .transport(transport)
         .node(NodeId::new(7), "10.0.0.7:4000")
@@ -26,9 +26,9 @@ fn manager(transport: Transport, does: Does) -> ManagerBuilder {
             let (client, mut node) = tokio::io::duplex(64 * 1024);
             tokio::spawn(async move {
                 node.read_u8().await.expect("the preface");
-                if let Does::Answer(answer) = does {
+                if let Reaction::Answer(answer) = reaction {
                     node.write_all(answer).await.expect("it is taken");
-                    // Until the client has had enough.
+                    // Keep the connection open until the client closes it.
                     let _ = node.read_to_end(&mut Vec::new()).await;
                 }
             });
@@ -36,8 +36,8 @@ fn manager(transport: Transport, does: Does) -> ManagerBuilder {
         })
 }
 
-/// The error with which `connect` fails, in the words of the node's status.
-async fn refused(manager: ManagerBuilder) -> String {
+/// Returns the node's status message from a failed `connect`.
+async fn connect_error(manager: ManagerBuilder) -> String {
     let error = manager.connect().await.expect_err("not established");
     let error = error.to_string();
     let start = "cannot connect to 1 of 1 nodes: node 7 (10.0.0.7:4000): Unavailable: ";
@@ -46,20 +46,20 @@ async fn refused(manager: ManagerBuilder) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn connect_waits_for_the_first_answer_of_a_node_and_connect_lazy_for_nothing() {
+async fn connect_waits_for_the_server_preface_and_connect_lazy_does_not() {
     on_both(async |transport| {
         let silent =
-            || manager(transport, Does::Answer(b"")).connect_timeout(Duration::from_secs(2));
+            || manager(transport, Reaction::Answer(b"")).connect_timeout(Duration::from_secs(2));
         let start = Instant::now();
         silent().connect_lazy().await.expect("an address");
         assert_eq!(start.elapsed().as_secs(), 0);
-        let error = refused(silent()).await;
+        let error = connect_error(silent()).await;
         assert_eq!(start.elapsed().as_secs(), 2);
         let expected = "the node accepted the connection and sent nothing within 2s; check that";
         assert!(error.starts_with(expected), "{error}");
 
-        // Settings that have none.
-        let settings = Does::Answer(b"\0\0\0\x04\0\0\0\0\0");
+        // An empty SETTINGS frame.
+        let settings = Reaction::Answer(b"\0\0\0\x04\0\0\0\0\0");
         manager(transport, settings)
             .connect()
             .await
@@ -74,8 +74,8 @@ async fn a_node_that_speaks_another_protocol_is_unavailable_with_the_reason() {
         for answer in [&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], b"220 mail\r\n"] {
             let expected =
                 "the node does not answer in HTTP/2; check that a gRPC server listens at its address";
-            let builder = manager(transport, Does::Answer(answer));
-            assert_eq!(refused(builder.clone()).await, expected);
+            let builder = manager(transport, Reaction::Answer(answer));
+            assert_eq!(connect_error(builder.clone()).await, expected);
             let lazy = builder.connect_lazy().await.expect("an address");
             let register = RegisterConfiguration::new(lazy.configuration());
             let node = register.node(NodeId::new(7)).expect("a node");
@@ -91,7 +91,7 @@ async fn a_node_that_speaks_another_protocol_is_unavailable_with_the_reason() {
 #[tokio::test(start_paused = true)]
 async fn connect_fails_if_the_node_closes_the_connection_without_an_answer() {
     on_both(async |transport| {
-        let error = refused(manager(transport, Does::Close)).await;
+        let error = connect_error(manager(transport, Reaction::Close)).await;
         let expected = "the connection was closed before the node sent anything; check that a gRPC";
         assert!(error.starts_with(expected), "{error}");
     })

@@ -1,4 +1,5 @@
-//! What becomes of each request on node streams, in both directions, while connections stall, fill up and break.
+//! Delivery guarantees of node streams in both directions, over connections that stall, fill up and
+//! break.
 
 use std::collections::HashSet;
 use std::convert::Infallible;
@@ -30,53 +31,53 @@ const SERVER: u8 = 1;
 const CLIENT: u8 = 2;
 
 #[test]
-fn each_request_is_handled_once_fails_or_is_reported_and_all_in_their_order() {
+fn requests_are_handled_once_in_order_or_reported_as_failed() {
     let (mut answered, mut failed, mut lost) = (0, 0, 0);
     for seed in 0..SEEDS {
         println!("seed {seed}");
-        // For the random choices of the runtime, and for connections.
+        // Seeds the runtime's random choices and the simulated connections.
         fastrand::seed(seed);
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .start_paused(true)
             .build();
-        let fates = runtime.expect("a runtime").block_on(run(seed));
-        answered += fates
+        let deliveries = runtime.expect("a runtime").block_on(run(seed));
+        answered += deliveries
             .iter()
-            .filter(|fate| matches!(fate, Fate::Answered))
+            .filter(|delivery| matches!(delivery, Delivery::Answered))
             .count();
-        failed += fates
+        failed += deliveries
             .iter()
-            .filter(|fate| matches!(fate, Fate::Failed { .. }))
+            .filter(|delivery| matches!(delivery, Delivery::Failed { .. }))
             .count();
-        lost += fates
+        lost += deliveries
             .iter()
-            .filter(|fate| matches!(fate, Fate::Lost))
+            .filter(|delivery| matches!(delivery, Delivery::Lost))
             .count();
     }
-    // Otherwise the connections were too good, or too bad.
+    // Check that the faults actually produced each kind of outcome.
     assert!(
         answered > 1000 && failed > 100 && lost > 0,
         "{answered}, {failed}, {lost}"
     );
 }
 
-/// What became of a request, as its caller sees it.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug)]
-enum Fate {
+enum Delivery {
     Answered,
-    /// It is one-way, and was handed over.
+    /// A one-way request was handed to the transport.
     Sent,
-    /// The same, but nobody has handled it.
+    /// A one-way request was sent but never handled.
     Lost,
     Failed {
         may_be_handled: bool,
     },
-    /// Its caller did not wait.
-    Withdrawn,
+    /// The caller cancelled the request.
+    Cancelled,
 }
 
-impl Fate {
+impl Delivery {
     fn of<T>(outcome: Result<T, NodeError>, success: Self) -> Self {
         match outcome {
             Ok(_) => success,
@@ -87,8 +88,8 @@ impl Fate {
     }
 }
 
-/// One run: a server and its client call each other. Returns what became of all requests.
-async fn run(seed: u64) -> Vec<Fate> {
+/// Lets a server and its client call each other, and returns the outcomes of all requests.
+async fn run(seed: u64) -> Vec<Delivery> {
     let mut cluster = Cluster::start(0);
     let clients = Clients::new();
     let (accept, incoming) = mpsc::unbounded_channel();
@@ -122,7 +123,7 @@ async fn run(seed: u64) -> Vec<Fate> {
             clients.nodes().last()
         }),
     );
-    // The paused clock advances when nothing is left that could happen.
+    // The paused clock only advances once all tasks are idle.
     sleep(Duration::from_secs(60)).await;
     let events = cluster.past_events();
     let handled = began_at(SERVER, &events);
@@ -130,42 +131,43 @@ async fn run(seed: u64) -> Vec<Fate> {
         handled.is_sorted_by(|before, after| before < after),
         "{handled:?}"
     );
-    let mut fates = check(forth, &handled);
-    let lost = fates
+    let mut deliveries = check(forth, &handled);
+    let lost = deliveries
         .iter()
-        .filter(|fate| matches!(fate, Fate::Lost))
+        .filter(|delivery| matches!(delivery, Delivery::Lost))
         .count();
     assert!(lost <= reported(errors), "{lost} were lost");
-    fates.extend(check(back, &began_at(CLIENT, &events)));
+    deliveries.extend(check(back, &began_at(CLIENT, &events)));
     assert_eq!(manager.calls_in_flight(), 0);
-    fates
+    deliveries
 }
 
-/// Compares what the callers know of their requests with what was `handled`.
-fn check(fates: Vec<(u64, Fate)>, handled: &[u64]) -> Vec<Fate> {
+/// Checks the outcomes that callers saw against the requests that were `handled`.
+fn check(deliveries: Vec<(u64, Delivery)>, handled: &[u64]) -> Vec<Delivery> {
     let once: HashSet<u64> = handled.iter().copied().collect();
     assert_eq!(
         once.len(),
         handled.len(),
         "one was handled twice: {handled:?}"
     );
-    let checked = fates
-        .into_iter()
-        .map(|(number, fate)| match (fate, once.contains(&number)) {
-            (Fate::Answered, false) => panic!("{number} was answered by nobody"),
-            (
-                Fate::Failed {
-                    may_be_handled: false,
-                },
-                true,
-            ) => panic!("{number} was handled"),
-            (Fate::Sent, false) => Fate::Lost,
-            _ => fate,
-        });
+    let checked =
+        deliveries.into_iter().map(
+            |(number, delivery)| match (delivery, once.contains(&number)) {
+                (Delivery::Answered, false) => panic!("{number} was answered by nobody"),
+                (
+                    Delivery::Failed {
+                        may_be_handled: false,
+                    },
+                    true,
+                ) => panic!("{number} was handled"),
+                (Delivery::Sent, false) => Delivery::Lost,
+                _ => delivery,
+            },
+        );
     checked.collect()
 }
 
-/// How many one-way messages may be lost, as far as the node's errors say.
+/// Returns the number of one-way messages that node errors report as possibly lost.
 fn reported(mut errors: NodeErrors) -> usize {
     let all = std::iter::from_fn(|| errors.next().now_or_never().flatten());
     let lost = all.filter_map(|error| {
@@ -175,9 +177,12 @@ fn reported(mut errors: NodeErrors) -> usize {
     lost.sum()
 }
 
-/// Calls the node of the moment, if there is one, and returns what became of each request.
-async fn call_at_random(mut rng: Rng, node: impl Fn() -> Option<NumberedNode>) -> Vec<(u64, Fate)> {
-    let mut calls: Vec<(u64, JoinHandle<Fate>)> = Vec::new();
+/// Makes random calls to the currently connected node and returns their outcomes.
+async fn call_at_random(
+    mut rng: Rng,
+    node: impl Fn() -> Option<NumberedNode>,
+) -> Vec<(u64, Delivery)> {
+    let mut calls: Vec<(u64, JoinHandle<Delivery>)> = Vec::new();
     for number in 1..=CALLS {
         sleep(Duration::from_millis(rng.u64(0..60))).await;
         let Some(node) = node() else { continue };
@@ -190,33 +195,33 @@ async fn call_at_random(mut rng: Rng, node: impl Fn() -> Option<NumberedNode>) -
             match rng.u8(0..5) {
                 0 => {
                     let sent = node.unicast(request);
-                    tokio::spawn(async { Fate::of(sent.await, Fate::Sent) })
+                    tokio::spawn(async { Delivery::of(sent.await, Delivery::Sent) })
                 }
                 1 => {
                     let call = node.call(request).start();
-                    let patience = Duration::from_millis(rng.u64(0..20));
+                    let max_wait = Duration::from_millis(rng.u64(0..20));
                     tokio::spawn(async move {
-                        match timeout(patience, call).await {
-                            Ok(outcome) => Fate::of(outcome, Fate::Answered),
-                            Err(_) => Fate::Withdrawn,
+                        match timeout(max_wait, call).await {
+                            Ok(outcome) => Delivery::of(outcome, Delivery::Answered),
+                            Err(_) => Delivery::Cancelled,
                         }
                     })
                 }
                 _ => {
                     let call = node.call(request).start();
-                    tokio::spawn(async { Fate::of(call.await, Fate::Answered) })
+                    tokio::spawn(async { Delivery::of(call.await, Delivery::Answered) })
                 }
             },
         ));
     }
-    let mut fates = Vec::new();
+    let mut deliveries = Vec::new();
     for (number, call) in calls {
-        fates.push((number, call.await.expect("no panic")));
+        deliveries.push((number, call.await.expect("no panic")));
     }
-    fates
+    deliveries
 }
 
-/// Both ends of a connection that holds little, stalls now and then, and breaks.
+/// Creates a connection that has small buffers, stalls at random and eventually breaks.
 fn pipe(mut rng: Rng) -> (DuplexStream, DuplexStream) {
     let (client, near_client) = tokio::io::duplex(rng.usize(64..32_768));
     let (server, near_server) = tokio::io::duplex(rng.usize(64..32_768));
@@ -226,31 +231,31 @@ fn pipe(mut rng: Rng) -> (DuplexStream, DuplexStream) {
         let life = Duration::from_millis(rng.u64(0..4000));
         let both = async {
             tokio::join!(
-                carry(rng.fork(), from_client, to_server),
-                carry(rng.fork(), from_server, to_client),
+                forward(rng.fork(), from_client, to_server),
+                forward(rng.fork(), from_server, to_client),
             )
         };
-        // What it holds by then is lost.
+        // Bytes that are still buffered at that point are lost.
         timeout(life, both).await
     });
     (client, server)
 }
 
-/// Carries bytes in one direction until either end has gone.
-async fn carry(
+/// Forwards bytes in one direction until either end closes.
+async fn forward(
     mut rng: Rng,
     mut from: ReadHalf<DuplexStream>,
     mut to: WriteHalf<DuplexStream>,
 ) -> std::io::Result<()> {
-    let mut piece = vec![0; rng.usize(1..8192)];
+    let mut chunk = vec![0; rng.usize(1..8192)];
     loop {
-        let len = from.read(&mut piece).await?;
+        let len = from.read(&mut chunk).await?;
         if len == 0 {
             return to.shutdown().await;
         }
         if rng.u8(0..50) == 0 {
             sleep(Duration::from_millis(rng.u64(0..500))).await;
         }
-        to.write_all(&piece[..len]).await?;
+        to.write_all(&chunk[..len]).await?;
     }
 }

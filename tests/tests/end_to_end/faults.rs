@@ -1,4 +1,4 @@
-//! Nodes that are down, die, come back, or answer badly.
+//! Nodes that are down, crash, restart or send invalid replies.
 
 use std::time::Duration;
 
@@ -56,7 +56,7 @@ async fn with_too_many_nodes_down_a_call_is_incomplete_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_dies_in_mid_call_is_unavailable_and_the_request_is_not_sent_again() {
+async fn crash_during_a_call_is_unavailable_and_not_retried() {
     on_both(async |transport| {
         let mut cluster =
             Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
@@ -80,7 +80,7 @@ async fn a_node_that_dies_in_mid_call_is_unavailable_and_the_request_is_not_sent
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_comes_back_is_connected_to_again() {
+async fn restarted_node_is_reconnected() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 3);
         let register = cluster.register(3, Count(3)).await;
@@ -117,7 +117,7 @@ async fn a_silent_node_does_not_delay_a_quorum_of_the_others() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_beyond_the_limit_is_its_nodes_error() {
+async fn oversized_reply_fails_only_its_node() {
     on_both(async |transport| {
         let cluster = Cluster::start(
             transport,
@@ -147,10 +147,10 @@ async fn a_reply_beyond_the_limit_is_its_nodes_error() {
     .await;
 }
 
-/// `register.Register` of a replica whose `Read` has another type.
-struct Misunderstood;
+/// A `register.Register` service whose `Read` has the wrong reply type.
+struct Mismatched;
 
-/// Its `Read`.
+/// The `Read` method of that service.
 struct ReadNumber;
 
 impl Method for ReadNumber {
@@ -160,11 +160,11 @@ impl Method for ReadNumber {
     const DESCRIPTOR: MethodDescriptor = Read::DESCRIPTOR;
 }
 
-impl ServiceName for Misunderstood {
+impl ServiceName for Mismatched {
     const NAME: &'static str = "register.Register";
 }
 
-impl Serve<()> for Misunderstood {
+impl Serve<()> for Mismatched {
     fn add_handlers(handlers: &mut Handlers<()>) {
         handlers.unary(ReadNumber, seven);
     }
@@ -175,24 +175,24 @@ async fn seven(_: &(), _: &Context, _: ReadRequest) -> Result<u64, Status> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_that_does_not_decode_is_its_nodes_error() {
+async fn undecodable_reply_fails_only_its_node() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 1);
-        let number = ReplicaServer::<Misunderstood>::new(());
+        let number = ReplicaServer::<Mismatched>::new(());
         cluster.network.serve(2, number);
         let register = cluster.register(2, Count(2)).await;
-        // The first error does not end the stream of replies.
+        // The first error must not close the node stream.
         for _ in 0..2 {
             let error = register.read(ReadRequest {}).await.expect_err("one reply");
             assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);
             assert_eq!(error.replies(), 1);
-            let [misunderstood] = error.errors() else {
+            let [mismatched] = error.errors() else {
                 panic!("one node failed: {error}");
             };
-            let (node, code) = (misunderstood.node_id(), misunderstood.code());
+            let (node, code) = (mismatched.node_id(), mismatched.code());
             assert_eq!((node, code), (Network::id(2), Code::Internal));
-            let said = misunderstood.to_string();
-            assert!(said.contains("does not decode"), "{said}");
+            let message = mismatched.to_string();
+            assert!(message.contains("does not decode"), "{message}");
         }
         assert_eq!(cluster.network.connections(), 2);
     })
@@ -249,7 +249,7 @@ async fn a_node_that_reads_nothing_delays_neither_a_quorum_nor_a_deadline() {
         cluster.network.stick(1);
         let register = cluster.register(3, Count(2)).await;
         let start = Instant::now();
-        // Far more than its connection holds.
+        // Far more than the connection can buffer.
         let large = "x".repeat(1024 * 1024);
         for timestamp in 1..=10 {
             let write = register.write(state(&large, timestamp));
@@ -269,7 +269,7 @@ async fn a_node_that_reads_nothing_delays_neither_a_quorum_nor_a_deadline() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_started_again_on_its_port_is_called_again() {
+async fn server_restarted_on_the_same_port_is_reconnected() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, []);
         let serve = async |address: &str| {

@@ -1,11 +1,11 @@
-//! A service gets its first method with a quorum function: the code of its callers stays as it is.
+//! Adding the first quorum function to a service does not break its callers or mocks.
 
 use gorums_runtime::testing::replicas;
 use gorums_runtime::{Context, NodeId};
 use tests::generated::{counter, counter_with_quorums};
 use tonic::Status;
 
-/// Code that calls the service of a package.
+/// Defines the same client code for either version of the service.
 macro_rules! caller {
     ($name:ident, $service:ident) => {
         mod $name {
@@ -38,7 +38,7 @@ macro_rules! caller {
                 }
             }
 
-            /// The code of a caller that is tested with a mock.
+            /// Generic client code, tested with a mock.
             pub(crate) async fn total(counter: &impl CounterCalls) -> i64 {
                 let amount = Amount { amount: 7 };
                 let totals = counter.add(amount, Aggregation::Majority).await;
@@ -67,7 +67,7 @@ caller!(after, counter_with_quorums);
 /// A replica that answers with the amount of the request, plus 1.
 struct Replica;
 
-/// The handlers of the service in a module, with those that it has besides.
+/// Implements either version of the service, with an optional extra method.
 macro_rules! replica {
     ($service:ident $(, $more:ident)?) => {
         impl $service::counter_gorums::CounterReplica for Replica {

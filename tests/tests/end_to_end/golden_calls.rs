@@ -117,7 +117,7 @@ impl FuturesQuorumSpec for All {
 }
 
 #[tokio::test(start_paused = true)]
-async fn futures_are_sent_when_they_are_made_and_decided_by_their_quorum_functions() {
+async fn future_calls_start_eagerly_and_use_their_quorum_functions() {
     on_both(async |transport| {
         let configuration = serve(Network::new(transport), |number| {
             FuturesReplicaServer::new(Echo(number))
@@ -208,7 +208,7 @@ impl MixedQuorumSpec for All {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_caller_of_a_quorumcall_says_how_to_aggregate() {
+async fn quorumcall_lets_the_caller_choose_the_aggregation() {
     on_both(async |transport| {
         let configuration = serve(Network::new(transport), |number| {
             Router::new()
@@ -298,9 +298,10 @@ impl CorrectablesQuorumSpec for All {
     ) -> Option<Correction<correctables::Value>> {
         let (_, latest) = replies.latest()?;
         let (latest, level) = (latest.clone(), replies.len() as i32);
-        Some(match all(replies) {
-            true => Correction::last(latest, level),
-            false => Correction::preliminary(latest, level),
+        Some(if all(replies) {
+            Correction::last(latest, level)
+        } else {
+            Correction::preliminary(latest, level)
         })
     }
 
@@ -310,9 +311,10 @@ impl CorrectablesQuorumSpec for All {
     ) -> Option<Correction<correctables::Value>> {
         let (_, latest) = replies.latest()?;
         let (latest, level) = (latest.clone(), replies.len() as i32);
-        Some(match level == 2 * i32::from(REPLICAS) {
-            true => Correction::last(latest, level),
-            false => Correction::preliminary(latest, level),
+        Some(if level == 2 * i32::from(REPLICAS) {
+            Correction::last(latest, level)
+        } else {
+            Correction::preliminary(latest, level)
         })
     }
 
@@ -338,7 +340,7 @@ impl CorrectablesQuorumSpec for All {
 }
 
 #[tokio::test(start_paused = true)]
-async fn correctables_get_better_with_each_reply_of_each_node() {
+async fn correctable_level_rises_with_each_reply() {
     on_both(async |transport| {
         let configuration = serve(Network::new(transport), |number| {
             CorrectablesReplicaServer::new(Echo(number))

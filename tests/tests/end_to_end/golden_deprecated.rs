@@ -33,7 +33,7 @@ fn the_code_of_a_deprecated_service_is_deprecated() {
 }
 
 #[test]
-fn what_uses_deprecated_types_is_not_deprecated() {
+fn types_that_contain_deprecated_types_are_not_deprecated() {
     let new = tests::golden::deprecated::New::default();
     let decoded = tests::golden::deprecated::New::decode(new.encode_to_vec().as_slice());
     assert_eq!(decoded, Ok(new));

@@ -1,4 +1,4 @@
-//! Services in proto2 and editions: the presence and the defaults of fields, at both ends.
+//! Field presence and defaults in proto2 and editions, on both client and server.
 
 use std::collections::HashMap;
 
@@ -45,7 +45,7 @@ mod serves_edition_2023 {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_field_with_presence_arrives_as_it_was_set_and_one_without_as_its_value() {
+    async fn explicit_and_implicit_presence_round_trip() {
         on_both(async |transport| {
             let full = Get {
                 key: Some("key".to_string()),
@@ -111,7 +111,7 @@ mod serves_edition_2024 {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn presence_is_what_the_file_and_the_field_say() {
+    async fn presence_follows_file_and_field_features() {
         on_both(async |transport| {
             let received = Received::default();
             let nodes = serve(Network::new(transport), |number| {

@@ -79,7 +79,7 @@ impl TypeServiceQuorumSpec for Sum {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_method_may_be_called_like_a_keyword() {
+async fn method_names_can_be_keywords() {
     on_both(async |transport| {
         let nodes = serve(Network::new(transport), |_| {
             TypeServiceReplicaServer::new(Replica)
@@ -112,7 +112,7 @@ async fn a_method_may_be_called_like_a_keyword() {
 }
 
 #[test]
-fn names_of_any_letter_case_travel_as_the_proto_file_has_them() {
+fn method_paths_preserve_proto_letter_case() {
     let paths = [
         type_methods::Type::DESCRIPTOR.path(),
         type_methods::Self_::DESCRIPTOR.path(),

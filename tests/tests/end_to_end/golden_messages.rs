@@ -1,4 +1,4 @@
-//! Messages with all kinds of fields, which arrive as they were sent.
+//! Round trips of messages with every kind of field.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -55,7 +55,7 @@ impl SinkQuorumSpec for All {
         all(replies).map(|_| ())
     }
 
-    /// The highest level, in the message of the request.
+    /// Returns the highest level, wrapped in the request type.
     fn take_inner_qf(&self, replies: &mut Replies<Deepest>) -> Option<Inner> {
         let deepest = all(replies)?
             .into_iter()

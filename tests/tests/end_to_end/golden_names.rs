@@ -1,4 +1,4 @@
-//! Methods and services whose names generated types, tonic or the runtime already use.
+//! Method and service names that clash with names in generated code, tonic or the runtime.
 
 use gorums_runtime::{Context, NodeId, Replies};
 use tests::golden::keywords::Type;
@@ -22,12 +22,12 @@ fn typed(number: i32) -> Type {
     Type { r#fn: number }
 }
 
-/// A reply that names the handler that made it.
+/// Adds a number to the reply that identifies the handler.
 fn add(handler: i32, request: Type) -> Handled {
     Ok(typed(request.r#fn + handler))
 }
 
-/// The sum of all replies, and the quorum function that made it.
+/// Sums all replies and adds a number that identifies the quorum function.
 fn sum(quorum_function: i32, replies: &mut Replies<Type>) -> Option<Type> {
     let sum: i32 = all(replies)?.iter().map(|reply| reply.r#fn).sum();
     Some(typed(sum + quorum_function))
@@ -102,7 +102,7 @@ impl OwnNamesQuorumSpec for Sum {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_method_may_be_called_like_a_function_of_every_configuration_or_node() {
+async fn method_names_can_clash_with_stub_methods() {
     on_both(async |transport| {
         let nodes = serve(Network::new(transport), |_| {
             OwnNamesReplicaServer::new(Replica)
@@ -214,7 +214,7 @@ impl HttpServer2QuorumSpec for Sum {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_method_may_be_called_like_a_function_of_tonics_clients_or_of_stds_traits() {
+async fn method_names_can_clash_with_tonic_and_std_methods() {
     on_both(async |transport| {
         let nodes = serve(Network::new(transport), |_| {
             HttpServer2ReplicaServer::new(Replica)
@@ -279,7 +279,7 @@ impl UnknownQuorumSpec for Sum {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_services_types_may_be_called_like_those_of_the_runtime() {
+async fn generated_type_names_can_clash_with_runtime_types() {
     on_both(async |transport| {
         let nodes = serve(Network::new(transport), |_| {
             UnknownReplicaServer::new(Replica)

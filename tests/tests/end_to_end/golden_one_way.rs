@@ -9,46 +9,46 @@ use tests::network::Network;
 use tests::service::{Received, serve};
 use tests::{on_both, settle};
 
-/// Records what arrives: the replica, the method and the entry.
+/// Records the replica, method and entry of each request.
 struct Log {
     number: u8,
     received: Received<(u8, &'static str, String)>,
 }
 
 impl Log {
-    fn keep(&self, method: &'static str, request: Entry) {
+    fn record(&self, method: &'static str, request: Entry) {
         self.received.push((self.number, method, request.text));
     }
 }
 
 impl OneWayReplica for Log {
     async fn append(&self, _: &Context, request: Entry) {
-        self.keep("append", request);
+        self.record("append", request);
     }
 
     async fn append_per_node(&self, _: &Context, request: Entry) {
-        self.keep("append_per_node", request);
+        self.record("append_per_node", request);
     }
 
     async fn append_in_order(&self, _: &Context, request: Entry) {
-        self.keep("append_in_order", request);
+        self.record("append_in_order", request);
     }
 
     async fn append_in_order_per_node(&self, _: &Context, request: Entry) {
-        self.keep("append_in_order_per_node", request);
+        self.record("append_in_order_per_node", request);
     }
 
     async fn append_to(&self, _: &Context, request: Entry) {
-        self.keep("append_to", request);
+        self.record("append_to", request);
     }
 
     async fn notify(&self, _: &Context, request: Entry) {
-        self.keep("notify", request);
+        self.record("notify", request);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_way_calls_reach_the_replicas_that_they_are_made_to() {
+async fn one_way_calls_reach_their_target_replicas() {
     on_both(async |transport| {
         let received = Received::default();
         let configuration = serve(Network::new(transport), |number| {

@@ -59,7 +59,7 @@ mod serves_imports {
             Some(Summary { count })
         }
 
-        /// How many versions are greater than the length of the request's text.
+        /// Counts the versions that exceed the length of the request's text.
         fn count_qf(&self, request: &Get, replies: &mut Replies<Version>) -> Option<Summary> {
             let length = request.value.as_ref().map_or(0, |value| value.text.len());
             let versions = all(replies)?.into_iter().map(|version| version.number);
@@ -73,7 +73,7 @@ mod serves_imports {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn messages_and_custom_return_types_may_be_from_other_packages_and_well_known() {
+    async fn imported_and_well_known_types_work_as_messages_and_return_types() {
         on_both(async |transport| {
             let nodes = serve(Network::new(transport), |number| {
                 ImportsReplicaServer::new(Replica(number))
@@ -130,7 +130,7 @@ mod serves_relab_import {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn options_that_are_imported_under_their_path_in_go_make_quorum_calls() {
+    async fn options_imported_by_their_go_path_generate_quorum_calls() {
         on_both(async |transport| {
             let nodes = serve(Network::new(transport), |number| {
                 RelabReplicaServer::new(Replica(number))

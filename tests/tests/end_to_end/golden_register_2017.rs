@@ -1,4 +1,4 @@
-//! The register service of 2017, with all its methods, as the tests of 2017 used it.
+//! All methods of `golden/register_2017.proto`, exercised as in the original Gorums tests.
 
 use std::time::Duration;
 
@@ -25,14 +25,14 @@ async fn serve(replica: impl Fn(u32) -> Replica) -> (Replicas, Register) {
     (replicas, register)
 }
 
-/// The service on each of the three replicas.
+/// Returns a stub for each of the three replicas.
 fn nodes(register: &Register) -> [RegisterNode; 3] {
     let nodes: Vec<_> = register.nodes().collect();
     nodes.try_into().expect("three nodes")
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_quorum_call_writes_is_read_by_calls_of_all_kinds() {
+async fn quorum_write_is_visible_to_quorum_and_node_reads() {
     let (_replicas, register) = serve(|_| Replica::default()).await;
     let written = register.write(state("42", 1)).await.expect("a quorum");
     assert!(written.new);
@@ -48,7 +48,7 @@ async fn what_a_quorum_call_writes_is_read_by_calls_of_all_kinds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn futures_are_waited_for_later() {
+async fn futures_can_be_awaited_later() {
     let (_replicas, register) = serve(|_| Replica::default()).await;
     let written = register.write_future(state("42", 1)).await;
     assert!(written.expect("a quorum").new);
@@ -74,7 +74,7 @@ async fn a_multicast_reaches_all_replicas() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_and_failing_replicas_leave_a_call_to_its_deadline() {
+async fn slow_and_failing_replicas_cause_a_timeout() {
     let (_replicas, register) = serve(|number| match number {
         1 => Replica::failing(Status::unknown("it always fails")),
         _ => Replica::slow(1000),
@@ -98,7 +98,7 @@ async fn slow_and_failing_replicas_leave_a_call_to_its_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_is_late_before_it_starts_has_no_replies() {
+async fn call_with_an_expired_deadline_has_no_replies() {
     let (_replicas, register) = serve(|_| Replica::default()).await;
     let late = register.with_options(CallOptions::new().timeout(Duration::ZERO));
     let error = late.read(ReadRequest {}).await.expect_err("too late");
@@ -107,7 +107,7 @@ async fn a_call_that_is_late_before_it_starts_has_no_replies() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_its_quorum_function_never_decides_ends_with_the_last_reply() {
+async fn undecided_call_fails_after_the_last_reply() {
     let (replicas, _) = serve(|_| Replica::default()).await;
     let never = Quorums { read: 9, write: 9 };
     let register = RegisterConfiguration::new(replicas.configuration()).with_spec(never);
@@ -172,7 +172,7 @@ async fn each_replica_gets_its_own_state() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_its_manager_is_closed_no_call_is_answered() {
+async fn calls_fail_after_the_manager_is_closed() {
     let (replicas, register) = serve(|_| Replica::default()).await;
     register.write(state("42", 1)).await.expect("a quorum");
     replicas.manager().close();
@@ -186,7 +186,7 @@ async fn after_its_manager_is_closed_no_call_is_answered() {
     node.read_no_qc(ReadRequest {}).await.expect_err("closed");
 }
 
-/// Makes all calls that return a state, through the trait of the calls.
+/// Makes every kind of read through the `RegisterCalls` trait.
 async fn read_all(register: &impl RegisterCalls) -> Vec<State> {
     let custom = register.read_custom_return(ReadRequest {}).await;
     let custom = custom.expect("a quorum");
@@ -216,7 +216,7 @@ async fn read_all(register: &impl RegisterCalls) -> Vec<State> {
     ]
 }
 
-/// Makes all calls that write a state, through the trait of the calls.
+/// Makes every kind of write through the `RegisterCalls` trait.
 async fn write_all(register: &impl RegisterCalls, timestamp: i64) {
     let write = state("42", timestamp);
     assert!(register.write(write).await.expect("a quorum").new);
@@ -236,19 +236,19 @@ async fn write_all(register: &impl RegisterCalls, timestamp: i64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_trait_of_the_calls_makes_the_calls_of_the_configuration() {
+async fn calls_trait_delegates_to_the_configuration() {
     let (_replicas, register) = serve(|_| Replica::default()).await;
     write_all(&register, 1).await;
     settle().await;
     assert_eq!(read_all(&register).await, vec![state("42", 4); 6]);
-    let nobody = RegisterCalls::read_no_qc(&register, NodeId::new(4), ReadRequest {}).await;
-    let nobody = nobody.expect_err("no such node");
+    let unknown = RegisterCalls::read_no_qc(&register, NodeId::new(4), ReadRequest {}).await;
+    let unknown = unknown.expect_err("no such node");
     assert_eq!(
-        (nobody.node_id(), nobody.code()),
+        (unknown.node_id(), unknown.code()),
         (NodeId::new(4), Code::NotFound)
     );
     assert_eq!(
-        nobody.to_string(),
+        unknown.to_string(),
         "node 4 (unknown): NotFound: there is no node 4; the nodes are 1, 2, 3"
     );
 }

@@ -62,7 +62,8 @@ impl StorageReplica for Replica {
     }
 }
 
-/// Reads return the newest value of all replicas. A write is new if it is new at a majority, and not empty.
+/// Reads return the newest value of all replicas. A write is new if it is new at a majority, and
+/// not empty.
 struct All;
 
 impl StorageQuorumSpec for All {
@@ -113,7 +114,7 @@ fn written(write: &WriteRequest) -> ReadResponse {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_written_to_all_nodes_is_read_from_each() {
+async fn quorum_write_is_readable_from_each_node() {
     on_both(async |transport| {
         let storage = storage(transport).await;
         let nothing = storage.read_qc(read()).await.expect("all");
@@ -136,7 +137,7 @@ async fn what_was_written_to_all_nodes_is_read_from_each() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_written_to_one_node_is_read_from_all_if_it_is_the_newest() {
+async fn quorum_read_returns_the_newest_single_node_write() {
     on_both(async |transport| {
         let storage = storage(transport).await;
         let node = storage.node(Network::id(2)).expect("a node");

@@ -1,4 +1,4 @@
-//! The methods of all four shapes, on one node's connection.
+//! Unary and streaming gRPC methods on a node's channel.
 
 use futures::channel::mpsc;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -86,7 +86,7 @@ async fn transfer(network: &Network) -> TransferConfiguration<Sum> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_nodes_client_sends_one_message_or_many() {
+async fn node_client_makes_unary_and_client_streaming_calls() {
     on_both(async |transport| {
         let transfer = transfer(&Network::new(transport)).await;
         let mut client = transfer.node(Network::id(2)).expect("a node").client();
@@ -100,7 +100,7 @@ async fn a_nodes_client_sends_one_message_or_many() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_nodes_client_receives_a_stream_up_to_the_error_that_ends_it() {
+async fn node_client_receives_a_stream_and_its_final_error() {
     on_both(async |transport| {
         let transfer = transfer(&Network::new(transport)).await;
         let mut client = transfer.node(Network::id(2)).expect("a node").client();
@@ -115,7 +115,7 @@ async fn a_nodes_client_receives_a_stream_up_to_the_error_that_ends_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_nodes_client_receives_while_it_sends() {
+async fn node_client_streams_in_both_directions() {
     on_both(async |transport| {
         let transfer = transfer(&Network::new(transport)).await;
         let mut client = transfer.node(Network::id(2)).expect("a node").client();
@@ -135,7 +135,7 @@ async fn a_nodes_client_receives_while_it_sends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn quorum_calls_and_node_calls_go_on_while_a_stream_is_open() {
+async fn open_stream_does_not_block_quorum_or_node_calls() {
     on_both(async |transport| {
         let network = Network::new(transport);
         let transfer = transfer(&network).await;

@@ -122,19 +122,19 @@ async fn methods_of_the_same_name_reach_the_handlers_of_their_own_services() {
         let log_node = log.node(Network::id(2)).expect("a node");
         let journal_node = journal.node(Network::id(2)).expect("a node");
 
-        // On all replicas of the log, but on one of the journal.
+        // `Append` goes to all replicas of the log, but only to one replica of the journal.
         assert_eq!(log.append(entry()).await.expect("all"), index(3));
         assert_eq!(log.append(entry()).await.expect("all"), index(6));
         let appended = journal_node.append(entry()).await.expect("a reply");
         assert_eq!(appended, index(JOURNAL + 1));
 
-        // On one replica of the log.
+        // The log's `Clear` goes to one replica.
         log_node.clear(()).await.expect("a reply");
         assert_eq!(log.last(()).await.expect("all"), index(4));
         let last = journal_node.last(()).await.expect("a reply");
         assert_eq!(last, index(JOURNAL + 1));
 
-        // On all replicas of the journal.
+        // The journal's `Clear` goes to all replicas.
         journal.clear(()).await.expect("all");
         let nodes: Vec<_> = journal.nodes().collect();
         assert_eq!(nodes.len(), 3);

@@ -1,4 +1,4 @@
-//! Requests and replies that are wrapper types, which are values in Rust.
+//! Protobuf wrapper types as requests and replies, which map to plain Rust types.
 
 use gorums_runtime::{Context, Correction, Replies};
 use tests::golden::wrappers::wrappers_gorums::{

@@ -27,17 +27,17 @@ fn node(manager: &Manager, options: CallOptions) -> TransferNode {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_of_all_shapes_reach_the_replica_of_their_group() {
+async fn all_call_types_are_routed_to_their_group() {
     on_both(async |transport| {
         let groups = Groups::new();
-        let mut told = Vec::new();
+        let mut receivers = Vec::new();
         for group in [1, u64::MAX] {
             let (replica, events) = Replica::new();
             assert!(groups.insert(group, replica).is_none());
-            told.push((group, events));
+            receivers.push((group, events));
         }
         let manager = connect(transport, &groups).await;
-        for (group, events) in &mut told {
+        for (group, events) in &mut receivers {
             let options = CallOptions::new().group(*group);
             let node = node(&manager, options.clone());
             node.send(chunk("method")).await.expect("a reply");
@@ -55,7 +55,7 @@ async fn calls_of_all_shapes_reach_the_replica_of_their_group() {
                 assert_eq!(events.next().await, event);
             }
         }
-        for (group, events) in &mut told {
+        for (group, events) in &mut receivers {
             assert_eq!(events.past(), [""; 0], "group {group}");
         }
     })
@@ -63,7 +63,7 @@ async fn calls_of_all_shapes_reach_the_replica_of_their_group() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn groups_come_and_go_while_their_server_runs() {
+async fn groups_can_be_added_and_removed_while_serving() {
     on_both(async |transport| {
         let groups = Groups::new();
         let manager = connect(transport, &groups).await;

@@ -1,4 +1,4 @@
-//! Replicas made with tonic alone, called over plain gRPC: no gorums code, no generated code, and their own messages.
+//! Calls over plain gRPC to servers that use only tonic and their own message definitions.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -29,7 +29,7 @@ struct TheirState {
     unknown_to_us: String,
 }
 
-/// Answers every call with this.
+/// A service that returns a fixed state.
 #[derive(Clone)]
 struct Answering(TheirState);
 
@@ -76,7 +76,7 @@ fn answering(value: &str, timestamp: i64) -> Router {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replicas_made_with_tonic_alone_answer_quorum_calls() {
+async fn plain_tonic_servers_answer_quorum_calls() {
     let network = Network::new(Transport::Grpc);
     network.serve(1, answering("old", 1));
     network.serve(2, answering("new", 2));

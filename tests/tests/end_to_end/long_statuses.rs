@@ -1,4 +1,4 @@
-//! Errors with more to say than a client takes.
+//! Statuses that exceed the client's header size limit.
 
 use futures::stream;
 use gorums_runtime::Transport;
@@ -11,7 +11,7 @@ use tests::transfer::{Fixture, chunk};
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Status};
 
-/// Errors whose headers have more than 16 KiB, which HTTP/2 refuses, and what they say in place of the rest.
+/// Returns statuses that exceed the 16 KiB header limit, each with its expected truncation note.
 fn long() -> Vec<(Status, &'static str)> {
     let mut metadata = MetadataMap::new();
     let value = MetadataValue::try_from("x".repeat(20_000)).expect("ASCII");
@@ -35,16 +35,16 @@ fn long() -> Vec<(Status, &'static str)> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_long_error_keeps_its_code_and_says_that_it_was_cut() {
+async fn long_status_keeps_its_code_and_notes_the_truncation() {
     on_both(async |transport| {
-        for (status, said) in long() {
+        for (status, note) in long() {
             let cluster = Cluster::start(transport, [Behaviour::Fail(status)]);
             let register = cluster.register(1, Count(1)).await;
             let node = register.nodes().next().expect("a node");
             let error = node.read_no_qc(ReadRequest {}).await.expect_err("it fails");
             let status = error.status();
             assert_eq!(status.code(), Code::FailedPrecondition, "{status}");
-            assert!(status.message().contains(said), "{status}");
+            assert!(status.message().contains(note), "{status}");
         }
     })
     .await;

@@ -1,4 +1,4 @@
-//! Pools of nodes and the configurations made of them.
+//! Managers and the configurations created from them.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -36,7 +36,7 @@ async fn ids_are_derived_from_addresses_as_gorums_2017_does() {
 }
 
 #[tokio::test]
-async fn configurations_of_the_same_nodes_are_equal_whatever_their_order_and_manager() {
+async fn configuration_equality_ignores_order_and_manager() {
     let manager = lazy(&ADDRESSES).await.expect("a manager");
     let mut reversed = ADDRESSES;
     reversed.reverse();
@@ -62,7 +62,7 @@ async fn a_configuration_keeps_the_order_of_its_ids_and_drops_repeated_ones() {
 }
 
 #[tokio::test]
-async fn a_configuration_needs_nodes_and_knows_only_its_own() {
+async fn empty_configurations_and_unknown_ids_are_rejected() {
     let manager = Manager::builder()
         .node(NodeId::new(1), "127.0.0.1:8080")
         .node(NodeId::new(2), "127.0.0.1:8081")
@@ -86,7 +86,7 @@ async fn a_configuration_needs_nodes_and_knows_only_its_own() {
 }
 
 #[tokio::test]
-async fn nodes_that_cannot_be_told_apart_are_refused_and_named() {
+async fn duplicate_ids_and_addresses_are_rejected() {
     let builder = Manager::builder()
         .node(NodeId::new(7), "127.0.0.1:8080")
         .node(NodeId::new(7), "127.0.0.1:8081");
@@ -109,7 +109,7 @@ async fn nodes_that_cannot_be_told_apart_are_refused_and_named() {
 }
 
 #[tokio::test]
-async fn a_manager_with_bad_nodes_is_refused() {
+async fn invalid_addresses_and_id_zero_are_rejected() {
     for address in [
         "",
         "127.0.0.1",
@@ -138,7 +138,7 @@ async fn a_manager_with_bad_nodes_is_refused() {
 }
 
 #[tokio::test]
-async fn an_ipv6_address_is_an_address() {
+async fn ipv6_addresses_are_accepted() {
     let manager = lazy(&["[::1]:8080"]).await.expect("a manager");
     let node = manager.nodes().next().expect("a node");
     assert_eq!(
@@ -178,7 +178,7 @@ async fn configurations_outlive_their_manager() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_call_goes_to_its_node_alone() {
+async fn node_call_reaches_only_its_node() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 3);
         let register = cluster.register(3, ()).await;

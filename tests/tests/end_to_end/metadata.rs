@@ -1,4 +1,4 @@
-//! The metadata of calls, at the replicas.
+//! Propagation of request and error metadata.
 
 use gorums_runtime::{CallOptions, ManagerBuilder, Transport};
 use tests::network::Network;
@@ -45,7 +45,7 @@ async fn the_metadata_of_a_call_reaches_the_replicas() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_services_metadata_goes_with_every_call_and_the_calls_own_wins() {
+async fn stub_metadata_is_sent_unless_the_call_overrides_it() {
     on_both(async |transport| {
         let keys = Behaviour::AnswerMetadata(&["tenant", "zone", "trace"]);
         let cluster = Cluster::start(transport, [keys]);
@@ -65,7 +65,7 @@ async fn the_services_metadata_goes_with_every_call_and_the_calls_own_wins() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_managers_metadata_goes_with_every_call_and_the_calls_own_wins() {
+async fn manager_metadata_is_sent_unless_the_call_overrides_it() {
     on_both(async |transport| {
         let keys = Behaviour::AnswerMetadata(&["tenant", "zone", "trace"]);
         let cluster = Cluster::start(transport, [keys]);
@@ -87,8 +87,8 @@ fn long(bytes: usize) -> MetadataMap {
     metadata
 }
 
-/// The most bytes of a value with which a call is sent.
-fn most(transport: Transport) -> usize {
+/// Returns a metadata value size just below the transport's limit.
+fn max_value_bytes(transport: Transport) -> usize {
     match transport {
         // The other headers take the rest.
         Transport::Grpc => 15_800,
@@ -97,13 +97,13 @@ fn most(transport: Transport) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
-async fn metadata_beyond_what_a_replica_accepts_is_refused_by_name_and_harms_no_other_call() {
+async fn oversized_metadata_fails_only_its_call() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [Behaviour::AnswerMetadata(&["tenant"])]);
         let register = register(cluster.network.manager(1)).await;
         let node = register.node(Network::id(1)).expect("a node");
-        let most = most(transport);
-        for bytes in [most + 1_000, 1_000_000] {
+        let max_value_bytes = max_value_bytes(transport);
+        for bytes in [max_value_bytes + 1_000, 1_000_000] {
             let calls = [1, 2].map(|_| node.read_no_qc(ReadRequest {}).metadata(long(bytes)));
             for call in calls {
                 let error = call.await.expect_err("it is too long");
@@ -112,14 +112,17 @@ async fn metadata_beyond_what_a_replica_accepts_is_refused_by_name_and_harms_no_
                 let named = "too much metadata";
                 assert!(status.message().contains(named), "{status}");
             }
-            assert_eq!(read(&register, long(most)).await.len(), most);
+            assert_eq!(
+                read(&register, long(max_value_bytes)).await.len(),
+                max_value_bytes
+            );
         }
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_managers_metadata_beyond_what_a_replica_accepts_is_refused_by_name() {
+async fn oversized_manager_metadata_is_rejected() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [Behaviour::AnswerMetadata(&["tenant"])]);
         let manager = cluster.network.manager(1).metadata(long(17_000));
@@ -145,18 +148,18 @@ async fn the_metadata_of_an_error_reaches_the_client() {
         let register = register(cluster.network.manager(1)).await;
         let node = register.node(Network::id(1)).expect("a node");
         let error = node.read_no_qc(ReadRequest {}).await.expect_err("it fails");
-        let told = error.status().metadata();
-        assert_eq!(told.get("leader").expect("a hint"), "3");
-        let tried: Vec<_> = told.get_all("tried").iter().collect();
+        let received = error.status().metadata();
+        assert_eq!(received.get("leader").expect("a hint"), "3");
+        let tried: Vec<_> = received.get_all("tried").iter().collect();
         assert_eq!(tried, ["1", "2"]);
-        let raw = told.get_bin("raw-bin").expect("a hint").to_bytes();
+        let raw = received.get_bin("raw-bin").expect("a hint").to_bytes();
         assert_eq!(raw.expect("base64"), &[0, 255][..]);
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_error_whose_metadata_no_message_can_carry_keeps_its_code_and_text() {
+async fn error_with_unencodable_metadata_keeps_its_code_and_message() {
     let value = MetadataValue::try_from(&b"\xff"[..]).expect("HTTP takes it");
     let mut latin = MetadataMap::new();
     latin.insert("name", value);

@@ -1,4 +1,4 @@
-//! What the metrics of managers and servers say.
+//! Client and server metrics.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The sum of a metric's values over all samples whose labels have these values: of a histogram, how many durations there are.
+/// Sums a metric over all samples that have these labels. A histogram contributes its count.
 fn total(metrics: &Metrics, name: &str, labels: &[(&str, &str)]) -> u64 {
     let families = metrics.snapshot();
     let family = families.iter().find(|it| it.description.name == name);
@@ -62,7 +62,7 @@ const WAITS: &str = "gorums.server.wait.duration";
 const WAITING: &str = "gorums.server.waiting_requests";
 const STREAMS: &str = "gorums.server.streams";
 
-/// Replicas that answer with metrics of their own, and a client with others.
+/// Replicas and a client, with one registry for each side.
 struct Fixture {
     cluster: Cluster,
     client: Metrics,
@@ -89,7 +89,7 @@ impl Fixture {
         self.cluster.network.manager(replicas).metrics(&self.client)
     }
 
-    /// The service on all replicas, `quorum` of which decide.
+    /// Returns a stub whose quorum calls wait for `quorum` replies.
     async fn numbered(&self, replicas: u8, quorum: usize) -> NumberedConfiguration<Count> {
         connect(self.manager(replicas), Count(quorum)).await
     }
@@ -140,7 +140,7 @@ async fn calls_are_counted_by_method_and_outcome_and_handlers_by_code() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn durations_are_those_that_the_clock_shows() {
+async fn durations_match_the_elapsed_time() {
     on_both(async |transport| {
         let mut fixture = Fixture::start(transport, 1);
         let numbered = fixture.numbered(1, 1).await;
@@ -168,7 +168,7 @@ async fn durations_are_those_that_the_clock_shows() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_in_flight_and_those_that_are_given_up_are_told_apart() {
+async fn active_and_cancelled_calls_are_counted_separately() {
     on_both(async |transport| {
         let fixture = Fixture::start(transport, 1);
         let numbered = fixture.numbered(1, 1).await;
@@ -187,7 +187,7 @@ async fn calls_in_flight_and_those_that_are_given_up_are_told_apart() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stragglers_are_there_until_the_node_answers() {
+async fn stragglers_are_counted_until_they_end() {
     on_both(async |transport| {
         let fixture = Fixture::start(transport, 2);
         let numbered = fixture.numbered(2, 1).await;
@@ -207,7 +207,7 @@ async fn stragglers_are_there_until_the_node_answers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_goes_away_and_comes_back_shows_at_once() {
+async fn connection_metrics_track_disconnects_and_reconnects() {
     let fixture = Fixture::start(Transport::NodeStream, 2);
     let manager = fixture.manager(2).keep_connected();
     let manager = manager.backoff(Backoff::new(SECOND, SECOND));
@@ -231,7 +231,7 @@ async fn a_node_that_goes_away_and_comes_back_shows_at_once() {
     soon("both", connectivity.wait_for(2)).await.expect("both");
     assert_eq!(total(&fixture.client, CONNECTIONS, &second), 2);
     assert_eq!(total(&fixture.client, CONNECTED, &second), 1);
-    // A node that was removed is no longer there.
+    // The series of a removed node disappear.
     manager.remove_node(Network::id(2)).expect("it is there");
     settle().await;
     let nodes = |metrics: &Metrics| -> Vec<String> {
@@ -246,7 +246,7 @@ async fn a_node_that_goes_away_and_comes_back_shows_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_full_queue_shows_and_so_does_what_is_dropped() {
+async fn queue_size_and_dropped_calls_are_reported() {
     let fixture = Fixture::start(Transport::NodeStream, 1);
     fixture.cluster.network.silence(1);
     let manager = fixture.manager(1).queue_limit(3, 1 << 20);
@@ -266,7 +266,7 @@ async fn a_full_queue_shows_and_so_does_what_is_dropped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_that_wait_for_their_turn_show_and_how_long_they_have_waited() {
+async fn queued_requests_and_their_wait_times_are_reported() {
     let fixture = Fixture::start(Transport::NodeStream, 1);
     let numbered = fixture.numbered(1, 1).await;
     let first = tokio::spawn(numbered.quorum(wish(1, Wish::Wait)).into_future());
@@ -289,7 +289,7 @@ async fn requests_that_wait_for_their_turn_show_and_how_long_they_have_waited() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_that_wait_are_forgotten_with_their_stream() {
+async fn closed_stream_resets_the_waiting_gauge() {
     let fixture = Fixture::start(Transport::NodeStream, 1);
     let numbered = fixture.numbered(1, 1).await;
     let calls = [1, 2, 3]
@@ -303,7 +303,7 @@ async fn requests_that_wait_are_forgotten_with_their_stream() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_client_makes_a_series_however_many_methods_and_streams_it_asks_for() {
+async fn unknown_methods_do_not_create_new_series() {
     on_both(async |transport| {
         let fixture = Fixture::start(transport, 1);
         let count = |metrics: &Metrics| -> usize {
@@ -366,7 +366,7 @@ async fn the_clients_of_a_server_count_as_one_node() {
     drop(all);
     let gone = connectivity.wait_until(|ids| ids.is_empty());
     soon("the end", gone).await.expect("a server");
-    // What was counted stays.
+    // The counts remain after the clients disconnect.
     assert_eq!(total(&metrics, REPLIES, &of_clients), 3);
     assert_eq!(total(&metrics, CONNECTED, &of_clients), 0);
 }

@@ -1,4 +1,4 @@
-//! Code that is generic over the calls of a service, with mocks and with replicas.
+//! Generic code over the generated `Calls` traits, run against mocks and real replicas.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
@@ -130,7 +130,7 @@ impl RegisterCalls for Mock {
 }
 
 #[tokio::test]
-async fn code_is_tested_with_a_mock_of_its_calls() {
+async fn mock_can_replace_a_configuration() {
     let mock = Mock::with(5, 1);
     assert_eq!(increment(&mock).await.expect("a quorum"), 6);
     assert!(mock.announced.lock().expect("not poisoned").is_empty());
@@ -146,7 +146,7 @@ async fn code_is_tested_with_a_mock_of_its_calls() {
 }
 
 #[tokio::test]
-async fn a_mock_gives_the_levels_of_a_correctable() {
+async fn mock_publishes_correctable_levels() {
     let mock = Mock::with(1, 0);
     assert_eq!(read_at(&mock, 1).await.as_deref(), Some("mock"));
 
@@ -189,7 +189,7 @@ impl AggregatesCalls for MockValues {
 }
 
 #[tokio::test]
-async fn a_mock_gives_the_replies_of_an_aggregation() {
+async fn mock_returns_aggregated_replies() {
     let longest = longest(&MockValues).await.expect("a majority");
     assert_eq!(longest.as_deref(), Some("longest"));
 }
@@ -200,7 +200,7 @@ struct Nothing;
 impl RegisterCalls for Nothing {}
 impl AggregatesCalls for Nothing {}
 
-/// What `call` panics with.
+/// Returns the panic message of `call`.
 fn panic_of<T>(call: impl FnOnce() -> T) -> String {
     let panic = catch_unwind(AssertUnwindSafe(|| drop(call()))).expect_err("a panic");
     panic.downcast_ref::<String>().expect("a text").clone()
@@ -284,7 +284,8 @@ async fn options_that_are_set_through_the_trait_reach_the_replicas() {
     assert!(replies.messages().eq([&value("alice"); 2]), "{replies:?}");
 }
 
-/// A replica with its own value. One without a value fails; that with the value `tenant` tells for whom a call is.
+/// A replica that returns a fixed value. It fails if the value is empty, and returns the call's
+/// tenant if the value is `tenant`.
 struct Replica(&'static str);
 
 impl Replica {
@@ -324,7 +325,7 @@ impl AggregatesReplica for Replica {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_same_code_makes_its_calls_on_replicas() {
+async fn generic_code_runs_against_real_replicas() {
     let replicas = testing::replicas(3, |id| {
         let value = ["long", "longest", ""][id.get() as usize - 1];
         AggregatesReplicaServer::new(Replica(value))
@@ -335,7 +336,7 @@ async fn the_same_code_makes_its_calls_on_replicas() {
     assert_eq!(longest.as_deref(), Some("longest"));
 }
 
-/// How many replies each call has for an aggregation; none for an error.
+/// Returns the number of replies from each call type, or 0 if the call failed.
 async fn counts(values: &impl AggregatesCalls, wanted: Aggregation) -> [usize; 5] {
     let own = |_: &Value, node: NodeId| (node != NodeId::new(2)).then(|| value("own"));
     [
@@ -349,7 +350,7 @@ async fn counts(values: &impl AggregatesCalls, wanted: Aggregation) -> [usize; 5
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_aggregation_has_the_replies_that_it_wants() {
+async fn each_aggregation_collects_the_expected_number_of_replies() {
     let replicas = testing::replicas(3, |id| {
         let value = ["long", "longest", ""][id.get() as usize - 1];
         AggregatesReplicaServer::new(Replica(value))

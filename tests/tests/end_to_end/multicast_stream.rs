@@ -1,4 +1,4 @@
-//! Multicasts of a method that takes a stream, as in 2017.
+//! Multicasts on a client-streaming method.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
-/// The service on the first `replicas` replicas.
+/// Returns a stub for the first `replicas` replicas.
 async fn service(cluster: &Cluster, replicas: u8) -> OneWayConfiguration {
     let manager = lazy(cluster.network.manager(replicas)).await;
     OneWayConfiguration::new(manager.configuration())
@@ -38,7 +38,7 @@ fn within(milliseconds: u64) -> CallOptions {
 }
 
 #[tokio::test(start_paused = true)]
-async fn multicasts_arrive_everywhere_in_their_order_on_one_stream_to_each_node() {
+async fn multicasts_arrive_in_order_on_one_stream_per_node() {
     const CALLS: usize = 1000;
     let mut cluster = Cluster::start([const { Behaviour::Read }; 3]);
     let service = service(&cluster, 3).await;
@@ -104,7 +104,7 @@ async fn each_node_gets_its_own_message_or_none() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_killed_node_is_named_and_gets_nothing_twice_when_it_is_back() {
+async fn crashed_node_is_reported_and_gets_no_duplicates_after_restart() {
     let mut cluster = Cluster::start([const { Behaviour::Read }; 2]);
     let builder = cluster.network.manager(2);
     let manager = lazy(builder.backoff(Backoff::new(Duration::ZERO, Duration::ZERO))).await;
@@ -135,7 +135,7 @@ async fn a_killed_node_is_named_and_gets_nothing_twice_when_it_is_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silent_node_costs_the_others_nothing_and_is_named_at_the_deadline() {
+async fn silent_node_times_out_without_delaying_the_others() {
     let mut cluster = Cluster::start([const { Behaviour::Read }; 2]);
     cluster.network.silence(3);
     let service = service(&cluster, 3).await.with_options(within(50));
@@ -151,7 +151,7 @@ async fn a_silent_node_costs_the_others_nothing_and_is_named_at_the_deadline() {
     assert_eq!(error.errors()[0].node_id(), Network::id(3));
     assert_eq!(error.errors()[0].code(), Code::DeadlineExceeded);
 
-    // Late messages are not sent, awaited or not.
+    // Expired messages are not sent, whether awaited or detached.
     service.append_in_order(entry("detached")).detach();
     tokio::time::sleep(Duration::from_millis(50)).await;
     cluster.serve(3, Behaviour::Read);
@@ -163,15 +163,15 @@ async fn a_silent_node_costs_the_others_nothing_and_is_named_at_the_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_reads_nothing_delays_nobody_else() {
+async fn stalled_node_does_not_delay_the_others() {
     let mut cluster = Cluster::start([Behaviour::Read, Behaviour::ReadAfter(Gate::closed())]);
     let manager = lazy(cluster.network.manager(2).one_way_limit(10)).await;
     let service = OneWayConfiguration::new(manager.configuration());
     let large = "x".repeat(100_000);
-    let hurried = service.with_options(within(50));
-    let error = soon("a multicast that finds no room", async {
+    let with_timeout = service.with_options(within(50));
+    let error = soon("a multicast that hits the limit", async {
         loop {
-            let sent = hurried.append_in_order(entry(&large)).await;
+            let sent = with_timeout.append_in_order(entry(&large)).await;
             assert_eq!(cluster.arrival().await.0, 1);
             if let Err(error) = sent {
                 break error;
@@ -189,11 +189,11 @@ async fn a_node_that_reads_nothing_delays_nobody_else() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn detached_multicasts_without_room_are_dropped_and_others_wait() {
+async fn at_capacity_detached_multicasts_are_dropped_and_awaited_ones_wait() {
     let mut cluster = Cluster::start([Behaviour::Read]);
     let manager = lazy(cluster.network.manager(1).one_way_limit(2)).await;
     let service = OneWayConfiguration::new(manager.configuration());
-    // Nothing is handed over before the test waits.
+    // Nothing is sent until the test yields.
     service.append_in_order(entry("a")).detach();
     service.append_in_order(entry("b")).detach();
     service.append_in_order(entry("dropped")).detach();
@@ -208,7 +208,7 @@ async fn detached_multicasts_without_room_are_dropped_and_others_wait() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropping_a_multicast_withdraws_what_is_not_handed_over() {
+async fn dropping_a_multicast_cancels_unsent_messages() {
     let mut cluster = Cluster::start([const { Behaviour::Read }; 2]);
     let service = service(&cluster, 2).await;
     drop(service.append_in_order(entry("dropped")));
@@ -218,18 +218,18 @@ async fn dropping_a_multicast_withdraws_what_is_not_handed_over() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_late_multicast_leaves_its_room_to_others_though_nobody_looks_at_it() {
+async fn expired_detached_multicast_frees_its_capacity() {
     let gate = Gate::closed();
     let mut cluster = Cluster::start([Behaviour::ReadAfter(gate.clone())]);
     let manager = lazy(cluster.network.manager(1).one_way_limit(1)).await;
     let service = OneWayConfiguration::new(manager.configuration());
-    let hurried = service.with_options(within(50));
+    let with_timeout = service.with_options(within(50));
     let large = "x".repeat(100_000);
-    let fill = async || hurried.append_in_order(entry(&large)).await;
+    let fill = async || with_timeout.append_in_order(entry(&large)).await;
     let full = async { while fill().await.is_ok() {} };
-    soon("a multicast that finds no room", full).await;
+    soon("a multicast that hits the limit", full).await;
 
-    hurried.append_in_order(entry("late")).detach();
+    with_timeout.append_in_order(entry("late")).detach();
     tokio::time::sleep(Duration::from_millis(60)).await;
     service.append_in_order(entry("in time")).detach();
     gate.open();
@@ -239,7 +239,7 @@ async fn a_late_multicast_leaves_its_room_to_others_though_nobody_looks_at_it() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_its_replica_ends_is_an_error_of_the_node_and_the_next_call_opens_another() {
+async fn stream_closed_by_the_server_is_reported_and_reopened() {
     for (end, code, message) in [
         (
             Err(Status::permission_denied("not you")),
@@ -267,7 +267,7 @@ async fn a_stream_that_its_replica_ends_is_an_error_of_the_node_and_the_next_cal
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_multicast_that_is_not_sent_is_one_error_of_its_node() {
+async fn each_unsent_multicast_yields_one_node_error() {
     let cluster = Cluster::start([]);
     let manager = lazy(cluster.network.manager(1).one_way_limit(2)).await;
     let service = OneWayConfiguration::new(manager.configuration());
@@ -275,7 +275,7 @@ async fn each_multicast_that_is_not_sent_is_one_error_of_its_node() {
     for number in 0..3 {
         service.append_in_order(entry(number)).detach();
     }
-    drop(service.append_in_order(entry("withdrawn")));
+    drop(service.append_in_order(entry("cancelled")));
     settle().await;
     let mut codes = Vec::new();
     while let Some(error) = errors.next().now_or_never() {
@@ -319,7 +319,7 @@ async fn the_metadata_of_the_call_that_opens_a_stream_reaches_the_replica() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_manager_that_closes_ends_its_streams_and_fails_what_waits() {
+async fn closing_the_manager_ends_streams_and_fails_pending_sends() {
     let mut cluster = Cluster::start([Behaviour::Read]);
     cluster.network.silence(2);
     let manager = lazy(cluster.network.manager(2)).await;
@@ -346,7 +346,7 @@ async fn a_manager_that_closes_ends_its_streams_and_fails_what_waits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_detached_is_sent_and_the_stream_ends_when_all_handles_are_gone() {
+async fn dropping_all_handles_flushes_detached_sends_and_ends_the_stream() {
     let mut cluster = Cluster::start([Behaviour::Read]);
     let service = service(&cluster, 1).await;
     service.append_in_order(entry("a")).detach();

@@ -13,7 +13,7 @@ use tests::spec::state;
 use tonic::{Code, Status};
 
 #[tokio::test(start_paused = true)]
-async fn each_node_can_be_written_and_read_alone() {
+async fn each_node_can_be_written_and_read_individually() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 3);
         let register = cluster.register(3, ()).await;
@@ -33,7 +33,7 @@ async fn each_node_can_be_written_and_read_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_to_one_node_are_under_way_together_and_each_gets_its_reply() {
+async fn concurrent_node_calls_each_get_their_reply() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let mut cluster = Cluster::start(transport, [Behaviour::AnswerAfter(gate.clone())]);
@@ -58,7 +58,7 @@ async fn calls_to_one_node_are_under_way_together_and_each_gets_its_reply() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_status_that_a_node_answers_with_is_the_error_of_its_call() {
+async fn node_status_becomes_the_call_error() {
     on_both(async |transport| {
         let cluster = Cluster::start(
             transport,
@@ -76,7 +76,7 @@ async fn the_status_that_a_node_answers_with_is_the_error_of_its_call() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_that_are_started_are_handled_in_their_order_before_any_is_awaited() {
+async fn started_calls_are_handled_in_order_without_being_awaited() {
     let mut cluster = numbered_replica::Cluster::start(1);
     let numbered = cluster.numbered(1).await;
     let node = numbered.nodes().next().expect("a node");
@@ -92,7 +92,7 @@ async fn calls_that_are_started_are_handled_in_their_order_before_any_is_awaited
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_started_call_is_withdrawn_when_its_handle_is_dropped_unless_it_is_detached() {
+async fn dropping_a_started_call_cancels_it_unless_detached() {
     on_both(async |transport| {
         let mut cluster = numbered_replica::Cluster::start_on(transport, 1);
         let numbered = cluster.numbered(1).await;
@@ -115,7 +115,7 @@ async fn a_started_call_is_withdrawn_when_its_handle_is_dropped_unless_it_is_det
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_started_call_fails_with_its_node() {
+async fn started_call_fails_when_its_node_crashes() {
     let mut cluster = numbered_replica::Cluster::start(1);
     let numbered = cluster.numbered(1).await;
     let node = numbered.nodes().next().expect("a node");

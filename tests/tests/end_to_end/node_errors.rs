@@ -1,4 +1,4 @@
-//! Listening to the errors of nodes.
+//! The `NodeErrors` stream.
 
 use std::time::Duration;
 
@@ -32,14 +32,14 @@ fn silent() -> Behaviour {
 
 /// The errors that have arrived.
 fn past(errors: &mut NodeErrors) -> Vec<(u32, Code)> {
-    // tokio's budget must not make it look as if all had been read.
+    // Otherwise tokio's cooperative budget could make the stream look empty.
     std::iter::from_fn(|| unconstrained(errors.next()).now_or_never().flatten())
         .map(|error| (error.node_id().get(), error.code()))
         .collect()
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_listener_hears_of_each_node_that_a_call_failed_on() {
+async fn every_subscriber_receives_each_node_error() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [Behaviour::Answer, broken(), silent()]);
         let manager = manager(&cluster, 3).await;
@@ -63,7 +63,7 @@ async fn every_listener_hears_of_each_node_that_a_call_failed_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_configuration_tells_of_its_own_nodes_alone() {
+async fn configuration_reports_only_its_own_nodes() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [broken(), broken()]);
         let manager = manager(&cluster, 2).await;
@@ -77,7 +77,7 @@ async fn a_configuration_tells_of_its_own_nodes_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_is_withdrawn_is_not_told_of() {
+async fn cancelled_calls_are_not_reported() {
     on_both(async |transport| {
         let late = Behaviour::FailAfter(Duration::from_millis(50), Status::internal("broken"));
         let mut cluster = Cluster::start(transport, [Behaviour::Answer, late, silent()]);
@@ -98,7 +98,7 @@ async fn a_call_that_is_withdrawn_is_not_told_of() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_straggler_that_fails_is_told_of() {
+async fn straggler_failures_are_reported() {
     on_both(async |transport| {
         let late = Behaviour::FailAfter(Duration::from_millis(50), Status::internal("broken"));
         let cluster = Cluster::start(transport, [Behaviour::Answer, late, silent()]);
@@ -142,9 +142,9 @@ async fn a_one_way_call_that_cannot_be_sent_or_is_refused_is_reported() {
     .await;
 }
 
-/// Plain gRPC only: a node stream has a queue of outgoing messages instead of calls in flight without replies.
+/// Plain gRPC only: node streams limit the send queue rather than the one-way calls in flight.
 #[tokio::test(start_paused = true)]
-async fn a_detached_call_that_is_dropped_for_lack_of_room_is_told_of() {
+async fn detached_call_dropped_at_capacity_is_reported() {
     let mut cluster = Cluster::start(Transport::Grpc, [silent()]);
     let manager = cluster.network.manager(1).one_way_limit(1).connect().await;
     let manager = manager.expect("up");
@@ -168,7 +168,7 @@ async fn a_detached_call_that_is_dropped_for_lack_of_room_is_told_of() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_listener_that_lags_misses_the_oldest_errors_and_knows_how_many() {
+async fn lagging_subscriber_skips_and_counts_the_oldest_errors() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, []);
         let manager = manager(&cluster, 1).await;

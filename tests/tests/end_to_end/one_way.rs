@@ -46,7 +46,7 @@ async fn a_multicast_reaches_all_replicas_without_waiting_for_any() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_multicast_is_sent_when_it_is_made() {
+async fn multicast_is_sent_without_being_polled() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 3);
         let caller = caller(&cluster, 3).await;
@@ -58,7 +58,7 @@ async fn a_multicast_is_sent_when_it_is_made() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_multicast_names_the_nodes_that_it_could_not_be_sent_to() {
+async fn multicast_error_names_the_unreachable_nodes() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 2);
         let caller = caller(&cluster, 3).await;
@@ -83,8 +83,9 @@ async fn the_deadline_of_a_multicast_holds_while_connecting() {
         let mut cluster = Cluster::answering(transport, 2);
         cluster.network.silence(3);
         let caller = caller(&cluster, 3).await;
-        let hurried = caller.with_options(CallOptions::new().timeout(Duration::from_millis(50)));
-        let error = multicast(&hurried, state("new", 1))
+        let with_timeout =
+            caller.with_options(CallOptions::new().timeout(Duration::from_millis(50)));
+        let error = multicast(&with_timeout, state("new", 1))
             .await
             .expect_err("one is silent");
         assert_eq!(error.errors().len(), 1);
@@ -95,12 +96,12 @@ async fn the_deadline_of_a_multicast_holds_while_connecting() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropping_a_multicast_withdraws_what_is_not_sent_and_detaching_does_not() {
+async fn dropping_a_multicast_cancels_unsent_messages_unless_detached() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 3);
         let manager = cluster.network.manager(3).connect_lazy().await;
         let caller = Caller::new(manager.expect("a manager").configuration(), ());
-        // No connection is made before the test waits.
+        // No connection is made until the test yields.
         drop(multicast(&caller, state("dropped", 1)));
         settle().await;
         assert_eq!(cluster.past_events(), []);
@@ -110,15 +111,15 @@ async fn dropping_a_multicast_withdraws_what_is_not_sent_and_detaching_does_not(
     .await;
 }
 
-/// Plain gRPC only: a node stream has a queue of outgoing messages instead of calls in flight without replies.
+/// Plain gRPC only: node streams limit the send queue rather than the one-way calls in flight.
 #[tokio::test(start_paused = true)]
-async fn a_node_without_room_makes_a_multicast_wait_and_a_detached_one_is_dropped() {
+async fn at_capacity_awaited_multicasts_wait_and_detached_ones_are_dropped() {
     let gate = Gate::closed();
     let mut cluster = Cluster::start(Transport::Grpc, [Behaviour::AnswerAfter(gate.clone())]);
     let manager = cluster.network.manager(1).one_way_limit(2).connect().await;
     let caller = Caller::new(manager.expect("up").configuration(), ());
     for timestamp in 1..=2 {
-        multicast(&caller, state("under way", timestamp))
+        multicast(&caller, state("in flight", timestamp))
             .await
             .expect("sent");
         cluster.wait_for(&[1], arrived).await;
@@ -156,8 +157,8 @@ async fn each_node_gets_its_own_message_or_none() {
             let read = node.read_no_qc(ReadRequest {}).await.expect("a reply");
             assert_eq!(read.value, value);
         }
-        let nobody = MulticastCall::<Write>::per_node(&caller, state("v", 1), |_, _| None);
-        nobody.start().await.expect("nothing to send");
+        let all_skipped = MulticastCall::<Write>::per_node(&caller, state("v", 1), |_, _| None);
+        all_skipped.start().await.expect("nothing to send");
     })
     .await;
 }
@@ -167,15 +168,18 @@ async fn the_deadline_of_a_one_way_call_holds_at_the_replica() {
     on_both(async |transport| {
         let mut cluster = Cluster::start(transport, [Behaviour::AnswerAfter(Gate::closed())]);
         let caller = caller(&cluster, 1).await;
-        let hurried = caller.with_options(CallOptions::new().timeout(Duration::from_millis(50)));
-        multicast(&hurried, state("new", 1)).await.expect("sent");
+        let with_timeout =
+            caller.with_options(CallOptions::new().timeout(Duration::from_millis(50)));
+        multicast(&with_timeout, state("new", 1))
+            .await
+            .expect("sent");
         cluster.wait_for(&[1], cancelled).await;
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_unicast_goes_to_its_node_alone() {
+async fn unicast_reaches_only_its_node() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 2);
         let caller = caller(&cluster, 3).await;

@@ -18,9 +18,9 @@ fn multicast(caller: &Caller<()>, timestamp: i64) -> Multicast {
     MulticastCall::<Write>::new(caller, state("value", timestamp)).start()
 }
 
-/// Waits until so many one-way calls were handled at all replicas together.
+/// Waits until the replicas have handled `calls` calls in total.
 async fn all_handled(cluster: &mut Cluster, mut calls: usize) {
-    // The paused clock advances when nothing is left that could happen.
+    // The paused clock only advances once all tasks are idle.
     let all = timeout(Duration::from_secs(1), async {
         while calls > 0 {
             calls -= usize::from(handled(&cluster.event().await).is_some());
@@ -30,7 +30,7 @@ async fn all_handled(cluster: &mut Cluster, mut calls: usize) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_one_way_call_reaches_every_node_whether_or_not_it_is_waited_for() {
+async fn awaited_and_detached_multicasts_reach_every_node() {
     on_both(async |transport| {
         for nodes in [1, 3, 9] {
             let mut cluster = Cluster::answering(transport, nodes);
@@ -48,15 +48,15 @@ async fn every_one_way_call_reaches_every_node_whether_or_not_it_is_waited_for()
     .await;
 }
 
-/// Plain gRPC alone: calls take no room on a node stream once they are sent.
+/// Plain gRPC only: on a node stream, calls free their capacity as soon as they are sent.
 #[tokio::test(start_paused = true)]
-async fn calls_that_were_handled_take_no_room() {
+async fn handled_calls_free_their_capacity() {
     let mut cluster = Cluster::answering(Transport::Grpc, 3);
     let manager = cluster.network.manager(3).one_way_limit(10).connect().await;
     let caller = Caller::new(manager.expect("all up").configuration(), ());
     for burst in 0..100 {
         for call in 0..10 {
-            // A detached call that finds no room is dropped.
+            // These calls would be dropped if earlier ones still held capacity.
             multicast(&caller, 10 * burst + call).detach();
         }
         all_handled(&mut cluster, 30).await;
@@ -65,7 +65,7 @@ async fn calls_that_were_handled_take_no_room() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_multicast_after_a_write_is_read_by_a_quorum() {
+async fn quorum_read_sees_a_multicast_write() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 3);
         let register = cluster.register(3, Count(2)).await;
@@ -82,7 +82,7 @@ async fn what_was_multicast_after_a_write_is_read_by_a_quorum() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_message_that_may_be_lost_after_it_was_sent_is_an_error_of_its_node() {
+async fn possibly_lost_message_is_reported_as_a_node_error() {
     on_both(async |transport| {
         let behaviour = Behaviour::AnswerAfter(Gate::closed());
         let mut cluster = Cluster::start(transport, [behaviour]);

@@ -1,4 +1,4 @@
-//! What is published: the files of each package, and what the documents say of them.
+//! Consistency of the published packages with the repository and its documentation.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ fn read(file: &str) -> String {
 }
 
 #[test]
-fn all_other_crates_are_kept_from_being_published() {
+fn only_the_listed_crates_are_published() {
     let workspace = read("Cargo.toml");
     let (_, members) = workspace.split_once("members = [").expect("members");
     let (members, _) = members.split_once(']').expect("an end");
@@ -43,13 +43,13 @@ fn each_package_has_the_license_and_its_documentation_has_all_features() {
 }
 
 #[test]
-fn the_method_options_are_the_same_in_the_generators_package() {
+fn packaged_gorums_proto_matches_the_original() {
     let packaged = read("protoc-gen-gorums-rs/proto/gorums.proto");
     assert_eq!(packaged, read("proto/gorums.proto"));
 }
 
 #[test]
-fn the_documents_name_the_oldest_rust_that_the_manifests_allow() {
+fn documented_msrv_matches_the_manifests() {
     let version = env!("CARGO_PKG_RUST_VERSION");
     let readme = format!("[Rust](https://rustup.rs) {version} or later");
     assert!(read("README.md").contains(&readme), "{readme}");

@@ -1,4 +1,4 @@
-//! Messages whose own code panics cost their call, and nothing else.
+//! A panic while encoding or decoding a message fails only that call.
 
 use futures::StreamExt;
 use gorums_runtime::codegen::{Caller, Handlers};
@@ -14,7 +14,7 @@ use tests::network::Network;
 use tests::on_both;
 use tonic::{Code, Status};
 
-/// A message of one text, which panics when it reads the text `decode` or writes the text `encode`.
+/// A string message that panics when it decodes the text `decode` or encodes the text `encode`.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Fuse(String);
 
@@ -54,7 +54,7 @@ impl Method for Echo {
     const PATH: &str = "/fuse.Fuse/Echo";
 }
 
-/// Answers with the text of the request, from a task that outlives the handler.
+/// A streaming method that replies from a task that outlives the handler.
 struct Stream;
 
 impl Method for Stream {
@@ -64,7 +64,7 @@ impl Method for Stream {
     const DESCRIPTOR: MethodDescriptor = MethodDescriptor::new(Self::PATH).with_reply_stream();
 }
 
-/// Answers nothing.
+/// A one-way method.
 struct Tell;
 
 impl Method for Tell {
@@ -123,7 +123,7 @@ async fn echo(caller: &NodeCaller, text: &str) -> Result<String, (Code, String)>
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_whose_decoding_panics_is_answered_and_others_are_not_concerned() {
+async fn request_decoding_panic_fails_only_its_call() {
     on_both(async |transport| {
         let (network, caller) = caller(transport).await;
         let (code, text) = echo(&caller, "decode").await.expect_err("it panics");
@@ -141,13 +141,13 @@ async fn a_request_whose_decoding_panics_is_answered_and_others_are_not_concerne
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_whose_encoding_panics_is_an_error_and_other_calls_are_not_concerned() {
+async fn reply_encoding_panic_fails_only_its_call() {
     on_both(async |transport| {
         let (network, caller) = caller(transport).await;
         let (code, text) = echo(&caller, "answer with encode")
             .await
             .expect_err("it panics");
-        // Over plain gRPC it is tonic that encodes the reply, and the call's stream that breaks.
+        // Over plain gRPC, tonic encodes the reply, so the panic resets the call's stream instead.
         if transport == Transport::NodeStream {
             assert_eq!(code, Code::Internal, "{text}");
             assert!(
@@ -162,7 +162,7 @@ async fn a_reply_whose_encoding_panics_is_an_error_and_other_calls_are_not_conce
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_streamed_reply_whose_encoding_panics_fails_its_call_whoever_sends_it() {
+async fn reply_encoding_panic_in_a_spawned_task_fails_its_call() {
     let network = Network::new(Transport::NodeStream);
     network.serve(1, ReplicaServer::<Service>::new(()));
     let manager = network.manager(1).connect_lazy().await;

@@ -1,4 +1,4 @@
-//! Every way to wait for replies, with none to all of three nodes down.
+//! Every aggregation, with zero to three of three nodes down.
 
 use gorums_runtime::calls::MulticastCall;
 use gorums_runtime::codegen::Caller;
@@ -27,7 +27,7 @@ fn write(caller: &Caller<()>) -> AggregateCall<Write> {
     AggregateCall::new(caller, state("new", 1))
 }
 
-/// Whether a call succeeded; it must if enough nodes are up, and otherwise name those that are down.
+/// Checks that the call succeeded if enough nodes are up, and otherwise names the failed ones.
 fn assert_outcome<T>(outcome: Result<T, QuorumCallError>, down: u8, wanted: u8) {
     match outcome {
         Ok(_) => assert!(3 - down >= wanted, "{down} down, {wanted} wanted"),
@@ -39,7 +39,7 @@ fn assert_outcome<T>(outcome: Result<T, QuorumCallError>, down: u8, wanted: u8) 
     }
 }
 
-/// The errors are of so many of the first nodes, which are down.
+/// Checks that the number of errors is in `count` and that all come from nodes that are down.
 fn assert_unavailable(errors: &[NodeError], count: std::ops::RangeInclusive<u8>) {
     let found = u8::try_from(errors.len()).expect("three nodes");
     assert!(count.contains(&found), "{errors:?}");
@@ -50,7 +50,7 @@ fn assert_unavailable(errors: &[NodeError], count: std::ops::RangeInclusive<u8>)
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_succeeds_while_enough_nodes_are_up_and_names_the_others_when_not() {
+async fn call_succeeds_with_enough_nodes_and_otherwise_names_the_failed_ones() {
     on_both(async |transport| {
         for down in 0..=3 {
             let (_cluster, caller) = partly_down(transport, down).await;
@@ -83,7 +83,7 @@ async fn a_multicast_names_every_node_that_is_down_and_a_detached_one_reaches_th
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_undecided_call_tells_who_replied_what_who_failed_and_who_is_silent() {
+async fn call_error_lists_replies_failures_and_pending_nodes() {
     on_both(async |transport| {
         let cluster = Cluster::start(
             transport,
@@ -115,7 +115,7 @@ async fn an_undecided_call_tells_who_replied_what_who_failed_and_who_is_silent()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_cannot_be_decided_any_more_names_the_nodes_that_have_not_answered() {
+async fn early_failure_names_the_pending_nodes() {
     on_both(async |transport| {
         let cluster = Cluster::start(
             transport,
@@ -136,7 +136,7 @@ async fn a_call_that_cannot_be_decided_any_more_names_the_nodes_that_have_not_an
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_quorum_function_that_asks_for_failed_nodes_decides_when_one_fails() {
+async fn quorum_function_can_decide_on_a_node_failure() {
     on_both(async |transport| {
         let cluster = Cluster::start(
             transport,
@@ -163,7 +163,7 @@ async fn a_quorum_function_that_asks_for_failed_nodes_decides_when_one_fails() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_undecided_call_says_why_the_replies_were_no_quorum() {
+async fn call_error_states_the_unmet_requirement() {
     on_both(async |transport| {
         let silent = || Behaviour::AnswerAfter(Gate::closed());
         let cluster = Cluster::start(transport, [Behaviour::Answer, silent(), silent()]);

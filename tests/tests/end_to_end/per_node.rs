@@ -1,4 +1,4 @@
-//! Calls in which each node gets a request of its own.
+//! Calls with a separate request for each node.
 
 use gorums_runtime::NodeId;
 use gorums_runtime::errors::QuorumCallErrorKind;

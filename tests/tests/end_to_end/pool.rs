@@ -1,4 +1,4 @@
-//! Pools of nodes that change while they are in use.
+//! Adding, moving and removing nodes while a manager is in use.
 
 use std::time::Duration;
 
@@ -51,7 +51,7 @@ async fn a_node_that_was_added_is_called() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_is_added_with_the_id_of_another_has_none_of_its_failures() {
+async fn reused_id_does_not_inherit_failures() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 1);
         let manager = manager(&cluster, 1).await;
@@ -73,7 +73,7 @@ async fn a_node_that_is_added_with_the_id_of_another_has_none_of_its_failures() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_was_removed_is_called_no_more() {
+async fn removed_node_is_no_longer_called() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 2);
         let manager = manager(&cluster, 2).await;
@@ -109,7 +109,7 @@ async fn a_node_that_was_removed_is_called_no_more() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_under_way_on_a_node_fail_when_it_is_removed() {
+async fn removing_a_node_fails_its_in_flight_calls() {
     on_both(async |transport| {
         let silent = || Behaviour::AnswerAfter(Gate::closed());
         let mut cluster = Cluster::start(transport, [silent(), silent()]);
@@ -138,7 +138,7 @@ async fn calls_under_way_on_a_node_fail_when_it_is_removed() {
         assert_eq!(error.errors().len(), 1);
         assert_eq!(error.errors()[0].node_id(), Network::id(3));
         assert_eq!(error.errors()[0].status().message(), "the node was removed");
-        // The first node is none of those that fail.
+        // Node 1 was not removed, so the quorum call still waits for it.
         assert!(
             tokio::time::timeout(Duration::from_secs(60), &mut quorum_call)
                 .await
@@ -182,7 +182,7 @@ async fn an_id_and_address_that_were_removed_can_be_added_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_a_pool_has_already_are_refused_and_named() {
+async fn duplicate_and_unknown_nodes_are_rejected() {
     on_both(async |transport| {
     let cluster = Cluster::answering(transport, 2);
     let manager = manager(&cluster, 2).await;
@@ -219,7 +219,7 @@ async fn nodes_that_a_pool_has_already_are_refused_and_named() {
 }
 
 #[tokio::test]
-async fn of_nodes_that_are_added_at_once_with_one_id_exactly_one_is() {
+async fn exactly_one_concurrent_add_of_an_id_succeeds() {
     let manager = Manager::builder().node(NodeId::new(1), "127.0.0.1:8000");
     let manager = manager.connect_lazy().await.expect("a manager");
     let adding = (0..50).map(|number| {
@@ -245,7 +245,7 @@ async fn of_nodes_that_are_added_at_once_with_one_id_exactly_one_is() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_closed_manager_takes_no_nodes() {
+async fn closed_manager_rejects_new_nodes() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 2);
         let manager = manager(&cluster, 1).await;
@@ -260,7 +260,7 @@ async fn a_closed_manager_takes_no_nodes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_manager_begins_without_nodes_and_may_lose_its_last() {
+async fn manager_can_start_and_become_empty() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 1);
         let manager = manager(&cluster, 0).await;
@@ -290,7 +290,7 @@ async fn a_manager_begins_without_nodes_and_may_lose_its_last() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_of_a_service_that_follows_its_nodes_go_to_those_of_the_moment() {
+async fn dynamic_membership_calls_the_current_nodes() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 3);
         let manager = manager(&cluster, 1).await;
@@ -368,7 +368,7 @@ async fn a_node_that_is_moved_keeps_its_id_its_configurations_and_its_latency() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_is_ensured_by_adding_it_moving_it_or_leaving_it_as_it_is() {
+async fn ensure_node_adds_moves_or_keeps_a_node() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 3);
         let manager = manager(&cluster, 1).await;
@@ -395,7 +395,7 @@ async fn a_node_is_ensured_by_adding_it_moving_it_or_leaving_it_as_it_is() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_are_set_are_added_moved_kept_and_removed_in_one_step() {
+async fn set_nodes_applies_all_changes_atomically() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 4);
         let manager = manager(&cluster, 3).await;
@@ -406,7 +406,7 @@ async fn nodes_that_are_set_are_added_moved_kept_and_removed_in_one_step() {
             .await
             .expect("a reply");
         let connected = manager.connectivity().nodes()[1].since;
-        // 3 gets the address of 1, which is removed, and 9 that of 3.
+        // Node 1 is removed, node 3 takes its address, and node 9 takes the old address of node 3.
         let next = [(9, 3), (3, 1), (2, 2)];
         let next = next.map(|(id, address)| (Network::id(id), Network::address(address)));
         manager.set_nodes(next).expect("they are distinct");
@@ -438,7 +438,7 @@ async fn nodes_that_are_set_are_added_moved_kept_and_removed_in_one_step() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_cannot_be_set_change_nothing() {
+async fn failed_set_nodes_changes_nothing() {
     let cluster = Cluster::answering(Default::default(), 2);
     let manager = manager(&cluster, 2).await;
     let before = manager.configuration();
@@ -478,7 +478,7 @@ async fn nodes_that_cannot_be_set_change_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_that_were_sent_to_where_a_node_was_fail_and_it_is_connected_at_once_where_it_is() {
+async fn moving_a_node_fails_in_flight_calls_and_reconnects_immediately() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let mut cluster = Cluster::start(transport, [Behaviour::AnswerAfter(gate)]);

@@ -1,4 +1,4 @@
-//! What proxies and other HTTP servers answer in place of a node has a code by gRPC's table.
+//! Mapping of non-gRPC HTTP responses, such as proxy error pages, to gRPC status codes.
 
 use gorums_runtime::{Manager, Transport};
 use prost::bytes::Bytes;
@@ -11,7 +11,7 @@ use tokio::io::DuplexStream;
 use tonic::Code;
 use tonic::codegen::http::{Response, StatusCode};
 
-/// Answers each call with a page.
+/// Answers each call with an HTML page.
 async fn serve(connection: DuplexStream, status: StatusCode) -> Result<(), h2::Error> {
     let mut connection = h2::server::handshake(connection).await?;
     while let Some(call) = connection.accept().await {
@@ -39,7 +39,7 @@ async fn manager(transport: Transport, status: StatusCode) -> Manager {
     builder.connect_lazy().await.expect("a manager")
 }
 
-/// The statuses, the codes that stand for them, and how the messages begin.
+/// Each HTTP status with its expected gRPC code and message prefix.
 const PAGES: [(u16, Code, &str); 8] = [
     (200, Code::Unknown, "the node answered with \"text/html\" "),
     (
@@ -80,7 +80,7 @@ const PAGES: [(u16, Code, &str); 8] = [
 ];
 
 #[tokio::test(start_paused = true)]
-async fn a_page_in_place_of_a_reply_has_the_code_of_its_status() {
+async fn http_status_maps_to_the_grpc_code() {
     on_both(async |transport| {
         for (page, code, text) in PAGES {
             let page = StatusCode::from_u16(page).expect("a status");

@@ -16,7 +16,7 @@ use tests::spec::{Count, state};
 use tonic::{Code, Status};
 
 #[tokio::test(start_paused = true)]
-async fn what_a_quorum_wrote_a_quorum_reads_with_one_three_and_nine_nodes() {
+async fn quorum_read_sees_quorum_write_with_one_three_and_nine_nodes() {
     on_both(async |transport| {
         for nodes in [1, 3, 9] {
             let cluster = Cluster::answering(transport, nodes);
@@ -63,7 +63,7 @@ async fn a_call_is_decided_without_the_slowest_node_which_still_handles_it() {
     .await;
 }
 
-/// Records what its quorum function is called with.
+/// A quorum spec that counts its invocations and never decides.
 struct Recorder(AtomicUsize);
 
 impl RegisterQuorumSpec for Recorder {
@@ -95,8 +95,7 @@ impl RegisterQuorumSpec for Recorder {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_quorum_function_runs_after_each_successful_reply_and_a_call_that_it_never_decides_is_incomplete()
- {
+async fn quorum_function_runs_after_each_reply_until_the_call_is_incomplete() {
     on_both(async |transport| {
         let mut behaviours = vec![Behaviour::Answer; 4];
         behaviours.push(Behaviour::Fail(Status::not_found("no such key")));
@@ -262,7 +261,7 @@ async fn a_call_that_is_not_polled_sends_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn closing_the_manager_ends_calls_that_are_under_way_and_later_ones() {
+async fn closing_the_manager_fails_in_flight_and_later_calls() {
     on_both(async |transport| {
         let mut cluster =
             Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
@@ -284,7 +283,7 @@ async fn closing_the_manager_ends_calls_that_are_under_way_and_later_ones() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_quorum_function_may_return_another_message_than_the_replies() {
+async fn quorum_function_can_have_a_custom_return_type() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 3);
         let register = cluster.register(3, Count(3)).await;
@@ -297,7 +296,7 @@ async fn a_quorum_function_may_return_another_message_than_the_replies() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_can_pass_the_error_of_its_own_quorum_call_on_as_a_status() {
+async fn quorum_call_error_converts_to_a_status() {
     on_both(async |transport| {
         let broken = Behaviour::Fail(Status::not_found("no such key"));
         let cluster = Cluster::start(transport, [broken, Behaviour::AnswerAfter(Gate::closed())]);

@@ -1,4 +1,4 @@
-//! Calls that wait for the quorums of a system.
+//! Calls that wait for a quorum of a `Quorums` system.
 
 use gorums_runtime::codegen::Caller;
 use gorums_runtime::errors::QuorumCallErrorKind;
@@ -57,13 +57,13 @@ async fn a_call_is_incomplete_as_soon_as_no_quorum_is_left() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [broken(), silent(), silent(), broken()]);
         let caller = caller(&cluster, 4).await;
-        // A node of each row has failed, and half of the nodes.
+        // One node in each row has failed.
         let rows = Quorums::row([ids([1, 2]), ids([3, 4])]).expect("two rows");
         let start = Instant::now();
         let error = read(&caller).quorum_of(&rows).await.expect_err("no row");
         assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);
         assert_eq!(error.errors().len(), 2);
-        // Nodes outside of the configuration do not answer either.
+        // Nodes outside the configuration can never reply.
         let elsewhere = Quorums::all(ids([1, 9]));
         let error = read(&caller)
             .quorum_of(&elsewhere)
@@ -76,7 +76,7 @@ async fn a_call_is_incomplete_as_soon_as_no_quorum_is_left() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn skipped_nodes_are_in_no_quorum() {
+async fn skipped_nodes_do_not_count_towards_a_quorum() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [Behaviour::Answer, silent(), silent()]);
         let caller = caller(&cluster, 3).await;

@@ -1,4 +1,4 @@
-//! A tonic server of the user's that is set up as is recommended.
+//! A user's own tonic server with the settings of `recommended_server`.
 
 use futures::FutureExt;
 use futures::future::join_all;
@@ -13,7 +13,7 @@ use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::Server;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn calls_that_are_dropped_make_no_other_fail() {
+async fn cancelled_calls_do_not_fail_other_calls() {
     const ROUNDS: u64 = 20;
     const DROPPED: u64 = 200;
     let cluster = Cluster::start(0);
@@ -31,7 +31,7 @@ async fn calls_that_are_dropped_make_no_other_fail() {
         let kept = (0..10).map(|number| tokio::spawn(node.call(request(number)).into_future()));
         let kept: Vec<_> = kept.collect();
         for number in 0..DROPPED {
-            // It is sent, and then dropped.
+            // Poll once to send the call, then drop it.
             let call = node.call(wish(number, Wish::Cancelled)).into_future();
             assert!(call.now_or_never().is_none());
         }

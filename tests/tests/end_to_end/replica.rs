@@ -1,4 +1,4 @@
-//! Replicas as generated traits: what handlers are told, and what becomes of their calls.
+//! Generated replica traits: the handler context, errors and cancellation.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Code, Request};
 
 #[tokio::test(start_paused = true)]
-async fn methods_of_all_shapes_are_served_to_any_grpc_client() {
+async fn unary_and_streaming_methods_serve_plain_grpc_clients() {
     let fixture = Fixture::start(Transport::default()).await;
     let mut client = fixture.client();
     let receipt = client.send(chunk("four")).await.expect("a receipt");
@@ -37,16 +37,16 @@ async fn methods_of_all_shapes_are_served_to_any_grpc_client() {
 
     let chunks = stream::iter(["ab", "cd"].map(chunk));
     let exchange = client.exchange(chunks).await.expect("a stream");
-    let turned: Vec<_> = exchange
+    let reversed: Vec<_> = exchange
         .into_inner()
         .map(|chunk| chunk.expect("a chunk"))
         .collect()
         .await;
-    assert_eq!(turned, ["ba", "dc"].map(chunk));
+    assert_eq!(reversed, ["ba", "dc"].map(chunk));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_quorum_call_is_decided_by_such_replicas() {
+async fn generated_replicas_answer_quorum_calls() {
     #[derive(Clone)]
     struct All(usize);
     impl tests::golden::streaming::transfer_gorums::TransferQuorumSpec for All {
@@ -79,7 +79,7 @@ async fn a_quorum_call_is_decided_by_such_replicas() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_is_told_method_metadata_and_time_left() {
+async fn context_exposes_method_metadata_and_remaining_time() {
     on_both(async |transport| {
         let mut fixture = Fixture::start(transport).await;
         fixture.send("method").await.expect("a receipt");
@@ -102,7 +102,7 @@ async fn a_handler_is_told_method_metadata_and_time_left() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_time_left_counts_from_the_arrival_of_a_request_also_if_it_waits_for_its_turn() {
+async fn remaining_time_accounts_for_queueing() {
     let mut fixture = Fixture::start(Transport::NodeStream).await;
     let first = fixture.node.send(chunk("keep the turn")).start();
     assert_eq!(fixture.event().await, "kept");
@@ -143,7 +143,7 @@ async fn a_handler_that_fails_or_panics_fails_its_own_call_only() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_is_told_that_its_caller_withdrew_the_call() {
+async fn context_is_cancelled_when_the_caller_cancels() {
     on_both(async |transport| {
         let mut fixture = Fixture::start(transport).await;
         let call = tokio::spawn(
@@ -154,26 +154,26 @@ async fn a_handler_is_told_that_its_caller_withdrew_the_call() {
         );
         assert_eq!(fixture.event().await, "waiting");
         call.abort();
-        assert_eq!(fixture.event().await, "the caller gave up");
+        assert_eq!(fixture.event().await, "the caller cancelled");
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_is_told_that_the_deadline_has_passed() {
+async fn context_is_cancelled_at_the_deadline() {
     on_both(async |transport| {
         let mut fixture = Fixture::start(transport).await;
         let call = fixture.node.send(chunk("wait for the caller"));
         let call = call.timeout(Duration::from_millis(50));
         call.await.expect_err("it is late");
         assert_eq!(fixture.event().await, "waiting");
-        assert_eq!(fixture.event().await, "the caller gave up");
+        assert_eq!(fixture.event().await, "the caller cancelled");
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_runs_to_its_end_when_its_caller_gives_up() {
+async fn handler_runs_to_completion_after_cancellation() {
     on_both(async |transport| {
         let mut fixture = Fixture::start(transport).await;
         let call = tokio::spawn(fixture.node.send(chunk("wait to go on")).into_future());
@@ -187,7 +187,7 @@ async fn a_handler_runs_to_its_end_when_its_caller_gives_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replies_that_the_caller_does_not_take_are_bounded() {
+async fn unread_streamed_replies_apply_backpressure() {
     const MANY: u64 = 100_000;
     let mut fixture = Fixture::start(Transport::default()).await;
     let download = fixture.client().download(Receipt { length: MANY }).await;
@@ -203,11 +203,11 @@ async fn replies_that_the_caller_does_not_take_are_bounded() {
         chunks.message().await.expect("a chunk");
     }
     settle().await;
-    assert!(!fixture.events.past().is_empty(), "taking makes room");
+    assert!(!fixture.events.past().is_empty(), "reading frees capacity");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_that_streams_is_told_that_its_caller_takes_no_more() {
+async fn reply_sink_fails_when_the_caller_drops_the_stream() {
     let mut fixture = Fixture::start(Transport::default()).await;
     let download = fixture.client().download(Receipt { length: 100_000 }).await;
     drop(download);
@@ -219,7 +219,7 @@ async fn a_request_that_does_not_decode_is_invalid() {
     let fixture = Fixture::start(Transport::default()).await;
     let mut grpc = tonic::client::Grpc::new(fixture.channel());
     grpc.ready().await.expect("a connection");
-    // Where a receipt has a number, a chunk has bytes.
+    // The same field is a number in `Receipt` and bytes in `Chunk`.
     let path = "/streaming.Transfer/Confirm".parse().expect("a path");
     let codec = gorums_runtime::codegen::ProstCodec::<Chunk, Receipt>::default();
     let request = Request::new(chunk("not a number"));
@@ -245,8 +245,8 @@ async fn an_unknown_method_is_unimplemented() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_beyond_the_limit_fails_without_its_handler() {
-    let (replica, mut told) = Replica::new();
+async fn oversized_request_does_not_reach_the_handler() {
+    let (replica, mut events) = Replica::new();
     let service = Router::from(TransferReplicaServer::new(replica)).max_message_size(16);
     let network = Network::new(Transport::Grpc);
     network.serve(1, service);
@@ -256,7 +256,7 @@ async fn a_request_beyond_the_limit_fails_without_its_handler() {
     let status = client.send(chunk("wait to go on, wait to go on")).await;
     assert_eq!(status.expect_err("too large").code(), Code::OutOfRange);
     client.send(chunk("method")).await.expect("small enough");
-    assert_eq!(told.next().await, "/streaming.Transfer/Send");
+    assert_eq!(events.next().await, "/streaming.Transfer/Send");
 }
 
 fn entry(text: &str) -> Entry {
@@ -266,7 +266,7 @@ fn entry(text: &str) -> Entry {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_one_way_method_answers_with_nothing() {
+async fn one_way_method_returns_an_empty_reply() {
     let fixture = Fixture::start(Transport::default()).await;
     let mut client = one_way::one_way_client::OneWayClient::new(fixture.channel());
     let reply = client.notify(entry("hello")).await.expect("an empty reply");
@@ -274,7 +274,7 @@ async fn a_one_way_method_answers_with_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_one_way_call_is_handled_to_its_end_when_its_caller_is_gone() {
+async fn one_way_handler_runs_to_completion_after_its_deadline() {
     on_both(async |transport| {
         let mut fixture = Fixture::start(transport).await;
         let options = CallOptions::new().timeout(Duration::from_millis(10));

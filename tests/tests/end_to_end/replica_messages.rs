@@ -1,4 +1,4 @@
-//! How replicas receive and send messages: their sizes, and their compression.
+//! Server-side message size limits and compression.
 
 use gorums_runtime::server::{ReplicaServer, Router};
 use gorums_runtime::testing::{Replicas, replicas};
@@ -18,7 +18,7 @@ impl RelabReplica for Echo {
     }
 }
 
-/// An echo that is served as `set` says, and a client of it.
+/// Serves an echo replica as configured by `set` and returns a client for it.
 async fn served<R: Into<Router>>(
     set: fn(ReplicaServer<RelabService>) -> R,
 ) -> (Replicas, RelabClient<NodeChannel>) {
@@ -36,7 +36,7 @@ fn request(bytes: usize) -> Request {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_of_any_client_beyond_the_limit_fails_and_the_error_names_the_option() {
+async fn oversized_request_error_names_the_option() {
     let (_replicas, mut client) = served(|it| Router::from(it).max_message_size(100)).await;
     client.get(request(90)).await.expect("small enough");
     let status = client.get(request(110)).await.expect_err("too large");
@@ -61,7 +61,7 @@ async fn requests_are_decompressed_from_the_encodings_that_are_accepted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replies_are_compressed_for_those_who_accept_it() {
+async fn replies_are_compressed_only_if_the_client_accepts_it() {
     let (_replicas, client) = served(|it| it.send_compressed(Zstd)).await;
     for (mut client, encoding) in [
         (client.clone(), None),

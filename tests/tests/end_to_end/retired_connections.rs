@@ -1,4 +1,4 @@
-//! Servers and proxies that end their connections after some time or some calls.
+//! Servers and proxies that drain connections with GOAWAY after a maximum age or number of calls.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -19,19 +19,19 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::net::TcpStream;
 use tonic::codegen::http::uri::PathAndQuery;
 
-/// Settings that have none.
+/// An empty SETTINGS frame.
 const SETTINGS: &[u8] = b"\0\0\0\x04\0\0\0\0\0";
 
-/// The first request is refused.
+/// RST_STREAM(REFUSED_STREAM) for stream 1.
 const REFUSED: &[u8] = b"\0\0\x04\x03\0\0\0\0\x01\0\0\0\x07";
 
-/// No request is answered on the connection any more but the first.
+/// GOAWAY with last stream id 1.
 const GO_AWAY_AFTER_FIRST: &[u8] = b"\0\0\x08\x07\0\0\0\0\0\0\0\0\x01\0\0\0\0";
 
-/// No request was answered on the connection, and none will be.
+/// GOAWAY with last stream id 0: no request was processed.
 const GO_AWAY: &[u8] = b"\0\0\x08\x07\0\0\0\0\0\0\0\0\0\0\0\0\0";
 
-/// Begins HTTP/2, and says `answer` to the first request.
+/// Completes the HTTP/2 handshake and sends the frames in `answer` after the first request.
 async fn retire(mut connection: DuplexStream, answer: Vec<u8>) -> std::io::Result<()> {
     const HEADERS: u8 = 1;
     connection.read_exact(&mut [0; 24]).await?;
@@ -44,14 +44,14 @@ async fn retire(mut connection: DuplexStream, answer: Vec<u8>) -> std::io::Resul
         connection.read_exact(&mut frame).await?;
         if head[3] == HEADERS {
             connection.write_all(&answer).await?;
-            // Until the client closes the connection.
+            // Wait for the client to close the connection.
             connection.read_to_end(&mut Vec::new()).await?;
             return Ok(());
         }
     }
 }
 
-/// A manager of replica 1, whose first connection says `answer` to its first request.
+/// Returns a builder whose first connection responds to its first request with `answer`.
 fn retiring(network: &Network, answer: &[u8]) -> ManagerBuilder {
     let (network, answer) = (network.clone(), answer.to_vec());
     let connections = Arc::new(AtomicUsize::new(0));
@@ -71,7 +71,7 @@ fn retiring(network: &Network, answer: &[u8]) -> ManagerBuilder {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_that_the_node_has_not_processed_is_sent_again_once() {
+async fn unprocessed_request_is_retried_once() {
     on_both(async |transport| {
         let refused = [REFUSED, GO_AWAY_AFTER_FIRST].concat();
         for answer in [GO_AWAY, &refused] {
@@ -98,7 +98,7 @@ async fn a_request_that_the_node_has_not_processed_is_sent_again_once() {
     .await;
 }
 
-/// A server of replica 1 that retires each connection after `age`, and a manager's builder for it.
+/// Serves replica 1 with a maximum connection age, and returns a manager builder for it.
 async fn ageing(
     cluster: &Cluster,
     transport: Transport,
@@ -116,7 +116,7 @@ async fn ageing(
 }
 
 #[tokio::test]
-async fn a_server_that_retires_its_connections_loses_no_call_and_keeps_their_order() {
+async fn max_connection_age_loses_no_calls_and_preserves_order() {
     on_both(async |transport| {
         const TASKS: u64 = 8;
         const CALLS: u64 = 250;
@@ -145,7 +145,7 @@ async fn a_server_that_retires_its_connections_loses_no_call_and_keeps_their_ord
 }
 
 #[tokio::test]
-async fn one_way_calls_arrive_in_their_order_while_connections_retire() {
+async fn one_way_calls_stay_in_order_across_goaway() {
     const CALLS: u64 = 20_000;
     let mut cluster = Cluster::start(0);
     let age = Duration::from_millis(50);
@@ -160,7 +160,7 @@ async fn one_way_calls_arrive_in_their_order_while_connections_retire() {
 }
 
 #[tokio::test]
-async fn new_calls_go_to_the_next_stream_while_the_node_answers_those_on_the_old_one() {
+async fn new_calls_use_a_new_stream_while_the_old_one_drains() {
     let cluster = Cluster::start(0);
     let age = Duration::from_millis(50);
     let (_server, builder) = ageing(&cluster, Transport::NodeStream, age).await;
@@ -190,7 +190,7 @@ async fn new_calls_go_to_the_next_stream_while_the_node_answers_those_on_the_old
 }
 
 #[tokio::test]
-async fn a_client_that_stays_on_a_retired_connection_loses_its_stream_after_the_grace() {
+async fn client_that_ignores_goaway_loses_its_stream_after_the_grace_period() {
     let cluster = Cluster::start(0);
     let age = Duration::from_millis(50);
     let (_server, builder) = ageing(&cluster, Transport::Grpc, age).await;
@@ -209,7 +209,7 @@ async fn a_client_that_stays_on_a_retired_connection_loses_its_stream_after_the_
 }
 
 #[tokio::test]
-async fn a_client_answers_a_call_of_its_server_after_its_stream_has_retired() {
+async fn reverse_call_completes_on_a_draining_stream() {
     let cluster = Cluster::start(0);
     let clients = Clients::new();
     let server = Server::new(cluster.router(1).clients(clients.clone()))
@@ -239,7 +239,7 @@ async fn a_client_answers_a_call_of_its_server_after_its_stream_has_retired() {
     };
     soon("the client's next stream", next).await;
     assert!(!long.is_finished());
-    // Neither the old stream nor its call holds the next one up.
+    // Neither the draining stream nor its pending call blocks the new stream.
     let node = numbered.nodes().next().expect("a node");
     let own = node.call(request(2)).into_future();
     soon("a reply", own).await.expect("a reply");
@@ -249,7 +249,7 @@ async fn a_client_answers_a_call_of_its_server_after_its_stream_has_retired() {
 }
 
 #[tokio::test]
-async fn a_server_reaches_its_client_at_any_time_while_the_streams_of_that_retire() {
+async fn client_stays_reachable_for_reverse_calls_across_goaway() {
     const STREAMS: usize = 10;
     let mut cluster = Cluster::start(0);
     let clients = Clients::new();

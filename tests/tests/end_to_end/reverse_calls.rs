@@ -19,19 +19,19 @@ use tonic::{Code, Status};
 use crate::wire::message::Message;
 use crate::wire::raw_client::RawClient;
 
-/// The number of the server among the replicas. The clients have the others.
+/// The replica number of the server. Clients use the other numbers.
 const SERVER: u8 = 100;
 
 /// A server, and clients that it can call.
 struct Fixture {
-    /// The server, and what the clients serve.
+    /// Provides the services of both the server and the clients.
     cluster: Cluster,
     clients: Clients,
     managers: Vec<Manager>,
 }
 
 impl Fixture {
-    /// A server with the clients 1, 2, ..., which serve numbered replicas of these numbers.
+    /// Starts a server and `clients` clients. Client `n` serves replica `n`.
     async fn start(clients: u8) -> Self {
         Self::with(clients, Clients::new(), |options| options).await
     }
@@ -50,7 +50,7 @@ impl Fixture {
             managers: Vec::new(),
         };
         for number in 1..=clients {
-            // One after the other, so that their ids rise.
+            // Connect sequentially so that the ids are in order.
             fixture.connect(options(fixture.client(number))).await;
         }
         fixture
@@ -70,7 +70,7 @@ impl Fixture {
             .node(Network::id(SERVER), Network::address(SERVER))
     }
 
-    /// A client that does only what the test says.
+    /// Opens a stream that the test drives directly.
     async fn raw_client(&self, headers: &[(&'static str, &str)]) -> RawClient {
         let manager = self.plain_client().connect_lazy().await.expect("a manager");
         let node = manager.node(Network::id(SERVER)).expect("the server");
@@ -87,19 +87,19 @@ impl Fixture {
         connected.expect("the server is up");
     }
 
-    /// The service on all clients.
+    /// Returns a stub for all clients.
     fn all(&self) -> NumberedConfiguration<Count> {
         let configuration = self.clients.configuration();
         let all = Count(configuration.size());
         NumberedConfiguration::new(configuration).with_spec(all)
     }
 
-    /// The service on the client that connected first.
+    /// Returns a stub for the first client.
     fn first(&self) -> NumberedNode {
         self.all().nodes().next().expect("a client")
     }
 
-    /// The service on the server, as the client that connected first calls it.
+    /// Returns the first client's stub for the server.
     fn server(&self) -> NumberedNode {
         let node = self.managers[0].node(Network::id(SERVER));
         NumberedNode::new(node.expect("the server"))
@@ -147,7 +147,7 @@ async fn a_multicast_to_the_clients_is_handled_by_each_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_handles_requests_in_order_until_a_handler_releases_its_turn() {
+async fn client_dispatches_in_order_until_a_handler_releases() {
     let mut fixture = Fixture::start(1).await;
     let node = fixture.first();
     let calls = [
@@ -234,7 +234,7 @@ async fn a_client_streams_its_replies() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_requests_and_replies_pass_whole() {
+async fn large_messages_arrive_intact() {
     let fixture = Fixture::start(1).await;
     let node = fixture.first();
     for size in [0, 1, 70_000, 3_000_000] {
@@ -248,7 +248,7 @@ async fn large_requests_and_replies_pass_whole() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_fail_on_a_client_that_disconnects_and_it_is_gone() {
+async fn disconnect_fails_calls_and_removes_the_client() {
     let mut fixture = Fixture::start(2).await;
     let all = fixture.all();
     let mut events = fixture.clients.connectivity().events();
@@ -281,7 +281,7 @@ async fn calls_fail_on_a_client_that_disconnects_and_it_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_connects_again_is_another_node() {
+async fn reconnected_client_gets_a_new_id() {
     let mut fixture = Fixture::start(1).await;
     let old = fixture.first().id();
     fixture.cluster.network.cut(SERVER);
@@ -296,7 +296,7 @@ async fn a_client_that_connects_again_is_another_node() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_beyond_a_clients_limit_are_refused_and_its_own_calls_go_on() {
+async fn full_client_backlog_rejects_requests_but_not_its_own_calls() {
     let pool = Clients::new();
     let mut fixture = Fixture::with(0, pool, |options| options).await;
     let slow = fixture.cluster.service(1);
@@ -340,7 +340,7 @@ async fn a_client_that_does_not_read_is_limited_and_others_are_not() {
     metadata.insert("large", large);
     let all = all.with_options(CallOptions::new().metadata(metadata));
     let mut number = 0;
-    // The calls that wait for the client go on, and so do their requests.
+    // Keep the pending calls alive, so that their requests stay queued.
     let mut waiting = Vec::new();
     let error = loop {
         number += 1;
@@ -361,7 +361,7 @@ async fn a_client_that_does_not_read_is_limited_and_others_are_not() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replies_that_a_client_makes_up_are_ignored() {
+async fn forged_replies_from_a_client_are_ignored() {
     let fixture = Fixture::start(1).await;
     let raw = fixture.raw_client(&[("gorums-node-id", "0")]).await;
     let connectivity = fixture.clients.connectivity();
@@ -409,7 +409,7 @@ impl LogReplica for Log {
         })
     }
 
-    /// Has the texts, or that in the metadata.
+    /// Returns the `text` metadata entry if present, and the stored texts otherwise.
     async fn read(&self, ctx: &Context, _: ()) -> Result<Commands, Status> {
         let text = ctx.metadata().get("text");
         let texts = match text.and_then(|text| text.to_str().ok()) {
@@ -429,7 +429,7 @@ impl LogReplica for Log {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_calls_its_caller_back_if_that_accepts_calls() {
+async fn handler_can_call_back_a_client_that_accepts_calls() {
     let network = Network::new(Transport::NodeStream);
     let server = LogReplicaServer::new(Log { texts: Vec::new() });
     let server = Router::from(server).clients(Clients::new());

@@ -56,15 +56,16 @@ impl new::store_gorums::StoreReplica for NewReplica {
 async fn replicas(transport: Transport, upgraded: u8) -> (Network, Configuration) {
     let network = Network::new(transport);
     for number in 1..=3 {
-        match number <= upgraded {
-            true => network.serve(
+        if number <= upgraded {
+            network.serve(
                 number,
                 new::store_gorums::StoreReplicaServer::new(NewReplica::default()),
-            ),
-            false => network.serve(
+            )
+        } else {
+            network.serve(
                 number,
                 old::store_gorums::StoreReplicaServer::new(OldReplica::default()),
-            ),
+            )
         }
     }
     let manager = network.manager(3).connect().await.expect("they are up");

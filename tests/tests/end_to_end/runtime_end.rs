@@ -1,4 +1,4 @@
-//! Handles that are used on another runtime than that of their manager, which has ended or closes.
+//! Handles used from a second runtime while their manager closes or its runtime shuts down.
 
 use std::net::TcpListener;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use tonic::Code;
 
 const SOON: Duration = Duration::from_secs(20);
 
-/// Longer than any test: what ends by it has not ended in time.
+/// A timeout longer than any test, so that it cannot mask a hang.
 const LONG: Duration = Duration::from_secs(3600);
 
 /// `register.Register/Read`, as a correctable that never decides.
@@ -44,7 +44,7 @@ impl Correct<()> for ReadCorrectable {
     }
 }
 
-/// How the work of a manager ends.
+/// The way a manager stops.
 #[derive(Clone, Copy, Debug)]
 enum End {
     RuntimeIsDropped,
@@ -52,8 +52,8 @@ enum End {
     ManagerIsClosed,
 }
 
-/// Every transport and every end, with a manager of a node that accepts connections and says nothing. The manager is
-/// made on the first runtime, which ends in this way when it is asked to.
+/// Runs `test` for each transport and each [`End`]. The test gets a manager that lives on another
+/// runtime and has one unresponsive node, and a closure that stops that manager.
 fn each(test: impl AsyncFn(&Manager, &dyn Fn())) {
     for transport in [Transport::NodeStream, Transport::Grpc] {
         for end in [
@@ -72,7 +72,7 @@ fn each(test: impl AsyncFn(&Manager, &dyn Fn())) {
                     manager.close();
                     own.set(runtime);
                 }
-                // A runtime must not be dropped within another's.
+                // A runtime cannot be dropped from an async context.
                 (End::RuntimeIsDropped, Some(runtime)) => {
                     let dropping = std::thread::spawn(move || drop(runtime));
                     dropping.join().expect("it ends");
@@ -88,7 +88,7 @@ fn each(test: impl AsyncFn(&Manager, &dyn Fn())) {
     }
 }
 
-/// While a runtime ends, a call may see that its node's connection is gone before the rest.
+/// Also accepts `Incomplete`: during shutdown, the connection may fail before the manager closes.
 fn assert_ended(error: &QuorumCallError) {
     use QuorumCallErrorKind::{Closed, Incomplete};
     assert!(matches!(error.kind(), Closed | Incomplete), "{error}");
@@ -105,7 +105,7 @@ fn caller(configuration: Configuration) -> Caller<()> {
 }
 
 #[test]
-fn what_is_under_way_ends_with_an_error() {
+fn in_flight_operations_fail() {
     each(async |manager, ends| {
         let configuration = manager.configuration();
         let caller = caller(configuration.clone());
@@ -153,7 +153,7 @@ fn what_is_under_way_ends_with_an_error() {
         let (_, outcome) = responses.next().await.expect("one node");
         assert_eq!(outcome.expect_err("it has ended").code(), Code::Unavailable);
         assert!(responses.next().await.is_none());
-        // They may have been handed to the transport before.
+        // These may already have been handed to the transport.
         let _ = (in_order.await, one_way_call.await);
         while errors.next().await.is_some() {}
         while of_configuration.next().await.is_some() {}
@@ -162,7 +162,7 @@ fn what_is_under_way_ends_with_an_error() {
 }
 
 #[test]
-fn what_is_started_later_fails_at_once() {
+fn later_operations_fail_immediately() {
     each(async |manager, ends| {
         let configuration = manager.configuration();
         ends();
@@ -202,7 +202,7 @@ fn what_is_started_later_fails_at_once() {
 }
 
 #[test]
-fn a_call_that_goes_on_elsewhere_keeps_its_deadline_when_the_runtime_that_it_began_on_has_ended() {
+fn deadline_survives_shutdown_of_the_runtime_that_started_the_call() {
     for transport in [Transport::NodeStream, Transport::Grpc] {
         let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = silent.local_addr().expect("bound").to_string();

@@ -1,4 +1,4 @@
-//! Servers of replicas over TCP: where they listen, and how they end.
+//! Servers over TCP: binding, shutdown, health checks and reflection.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,7 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
-/// Tells of each entry and where it came from. An entry "wait" waits for a permit.
+/// Reports each entry with its peer address. The entry "wait" blocks until it gets a permit.
 #[derive(Clone)]
 struct Replica {
     events: mpsc::UnboundedSender<(String, Option<std::net::SocketAddr>)>,
@@ -101,7 +101,7 @@ async fn channel(server: &RunningServer) -> Channel {
 const LONG: Duration = Duration::from_secs(600);
 
 #[tokio::test]
-async fn a_server_serves_where_it_says_and_tells_handlers_where_calls_come_from() {
+async fn server_reports_its_address_and_handlers_see_the_peer_address() {
     let (replica, mut events) = Replica::new();
     let server = start(OneWayReplicaServer::new(replica), LONG).await;
     let manager = Manager::connect([server.address().to_string()])
@@ -113,11 +113,11 @@ async fn a_server_serves_where_it_says_and_tells_handlers_where_calls_come_from(
     assert_eq!(text, "hello");
     assert_eq!(peer.expect("a TCP address").ip(), server.address().ip());
     manager.close();
-    server.shutdown().await.expect("no call is under way");
+    server.shutdown().await.expect("no call is in flight");
 }
 
 #[tokio::test]
-async fn an_address_that_is_in_use_is_an_error_that_names_it() {
+async fn bind_error_names_the_address() {
     let (replica, _events) = Replica::new();
     let service = OneWayReplicaServer::new(replica);
     let first = start(service.clone(), LONG).await;
@@ -136,7 +136,7 @@ async fn an_address_that_is_in_use_is_an_error_that_names_it() {
 }
 
 #[tokio::test]
-async fn a_server_that_shuts_down_finishes_the_calls_that_are_under_way_and_takes_no_more() {
+async fn shutdown_drains_in_flight_calls_and_stops_accepting() {
     let (replica, mut events) = Replica::new();
     let server = start(OneWayReplicaServer::new(replica.clone()), LONG).await;
     let address = server.address();
@@ -152,7 +152,7 @@ async fn a_server_that_shuts_down_finishes_the_calls_that_are_under_way_and_take
         }
     })
     .await;
-    assert!(!shutdown.is_finished(), "a call is under way");
+    assert!(!shutdown.is_finished(), "a call is in flight");
     replica.permits.add_permits(1);
     call.await
         .expect("no panic")
@@ -164,21 +164,21 @@ async fn a_server_that_shuts_down_finishes_the_calls_that_are_under_way_and_take
 }
 
 #[tokio::test]
-async fn a_server_that_shuts_down_leaves_another_one_of_the_same_services_alone() {
+async fn shutdown_does_not_affect_another_server_with_the_same_router() {
     let (replica, mut events) = Replica::new();
     let router = Router::new().add_replica(OneWayReplicaServer::new(replica));
     let [first, second] = [start(router.clone(), LONG).await, start(router, LONG).await];
     let manager = Manager::connect([second.address().to_string()]).await;
     let manager = manager.expect("it listens");
     let one_way = OneWayConfiguration::new(manager.configuration());
-    first.shutdown().await.expect("no call is under way");
+    first.shutdown().await.expect("no call is in flight");
     one_way.append(entry("hello")).await.expect("sent");
     let (text, _) = soon("a server that goes on", events.next()).await;
     assert_eq!(text, "hello");
 }
 
 #[tokio::test]
-async fn calls_that_outlast_the_grace_of_a_shutdown_lose_their_connections() {
+async fn connections_are_closed_after_the_grace_period() {
     let (replica, mut events) = Replica::new();
     let server = start(OneWayReplicaServer::new(replica), Duration::from_millis(10)).await;
     let mut client = OneWayClient::new(channel(&server).await);
@@ -199,12 +199,12 @@ async fn a_dropped_server_closes_its_connections() {
         .expect("it listens");
     drop(server);
     let mut rest = Vec::new();
-    // Ended or reset: both are the end of it.
+    // Either EOF or a reset is fine.
     let _ = connection.read_to_end(&mut rest).await;
 }
 
 #[tokio::test]
-async fn replicas_can_be_served_by_a_tonic_server_of_ones_own() {
+async fn replicas_can_be_served_by_a_custom_tonic_server() {
     let (replica, mut events) = Replica::new();
     let router = Router::new().add_replica(OneWayReplicaServer::new(replica));
     assert_eq!(router.names().collect::<Vec<_>>(), ["one_way.OneWay"]);
@@ -224,7 +224,7 @@ async fn replicas_can_be_served_by_a_tonic_server_of_ones_own() {
     server.abort();
 }
 
-/// Answers with what the server's layers attached.
+/// Replies with the extension that the server's layers added.
 struct Layered;
 
 /// The layers that a call came through.
@@ -240,7 +240,7 @@ impl RelabReplica for Layered {
 }
 
 #[tokio::test]
-async fn layers_of_a_tonic_server_go_around_a_replica() {
+async fn tonic_layers_wrap_a_replica() {
     let layer = |name| {
         tonic::service::InterceptorLayer::new(move |mut request: tonic::Request<()>| {
             let Layers(mut names) = request.extensions_mut().remove().unwrap_or_default();
@@ -268,7 +268,7 @@ async fn layers_of_a_tonic_server_go_around_a_replica() {
 }
 
 #[tokio::test]
-async fn the_health_service_tells_of_every_service_until_the_server_shuts_down() {
+async fn health_reports_serving_until_shutdown() {
     use tonic_health::pb::health_check_response::ServingStatus::{NotServing, Serving};
     use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
@@ -353,7 +353,7 @@ async fn the_health_service_lists_all_services_and_watches_unknown_ones() {
 }
 
 #[tokio::test]
-async fn the_health_service_refuses_names_that_no_service_has_room_for() {
+async fn health_rejects_oversized_service_names() {
     use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
     let server = Server::new(OneWayReplicaServer::new(Replica::new().0)).health(&Health::new());
@@ -367,7 +367,7 @@ async fn the_health_service_refuses_names_that_no_service_has_room_for() {
         let checked = client.check(request(length)).await;
         assert_eq!(checked.expect_err("there is none").code(), code);
     }
-    // The server would keep it for as long as the client watches.
+    // Otherwise the server would retain the name for the duration of the watch.
     let watched = client.watch(request(1 << 20)).await;
     let refused = watched.expect_err("it is too long");
     assert_eq!(refused.code(), Code::OutOfRange);
@@ -409,7 +409,7 @@ async fn the_application_decides_when_a_server_and_its_services_are_ready() {
 }
 
 #[tokio::test]
-async fn the_reflection_service_lists_what_is_served() {
+async fn reflection_lists_the_served_services() {
     use gorums_runtime::prost_types::{
         FileDescriptorProto, FileDescriptorSet, ServiceDescriptorProto,
     };
@@ -471,7 +471,7 @@ async fn the_reflection_service_lists_what_is_served() {
 }
 
 #[tokio::test]
-async fn a_descriptor_set_that_is_none_is_an_error() {
+async fn invalid_descriptor_set_is_an_error() {
     let (replica, _events) = Replica::new();
     let server = Server::new(OneWayReplicaServer::new(replica)).reflection(*b"no descriptors");
     let error = server

@@ -1,4 +1,4 @@
-//! Connections to a server that say nothing, too many of them, and those of clients that have died.
+//! The server's handshake timeout, keepalive and connection limit.
 
 use std::io;
 use std::time::Duration;
@@ -16,10 +16,10 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
-/// What a client says first: the preface of HTTP/2, and settings that have none.
+/// The HTTP/2 client preface, followed by an empty SETTINGS frame.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
-/// A server in memory, what connects to it, and what shuts it down.
+/// An in-memory server with handles to connect to it and shut it down.
 struct InMemory {
     connect: mpsc::UnboundedSender<DuplexStream>,
     stop: tokio::sync::oneshot::Sender<()>,
@@ -49,10 +49,10 @@ impl InMemory {
     }
 }
 
-/// Reads to the end of a connection. How long that took.
+/// Reads until the connection closes and returns the elapsed time.
 async fn closed(connection: &mut (impl AsyncReadExt + Unpin)) -> Duration {
     let before = Instant::now();
-    // Ended or reset: both are the end of it.
+    // Either EOF or a reset is fine.
     let _ = connection.read_to_end(&mut Vec::new()).await;
     before.elapsed()
 }
@@ -63,7 +63,7 @@ fn about(seconds: f64, took: Duration) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_does_not_shake_hands_in_time_is_disconnected() {
+async fn http2_handshake_times_out() {
     let cluster = Cluster::start(0);
     let server = InMemory::serve(Server::new(cluster.router(1)));
     let mut silent = server.connect();
@@ -78,7 +78,7 @@ async fn a_client_that_does_not_shake_hands_in_time_is_disconnected() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_does_not_finish_the_handshake_of_tls_is_disconnected() {
+async fn tls_handshake_times_out() {
     let credentials = Authority::new().presenting(&["replica"]).build();
     let cluster = Cluster::start(0);
     let server = Server::new(cluster.router(1))
@@ -87,15 +87,15 @@ async fn a_client_that_does_not_finish_the_handshake_of_tls_is_disconnected() {
     let server = InMemory::serve(server);
     let mut silent = server.connect();
     about(10.0, closed(&mut silent).await);
-    // The beginning of a greeting of 512 bytes.
+    // The start of a 512-byte ClientHello.
     let mut half = server.connect();
-    let greeting = [&[0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3][..], &[7; 100]].concat();
-    half.write_all(&greeting).await.expect("it is taken");
+    let client_hello = [&[0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3][..], &[7; 100]].concat();
+    half.write_all(&client_hello).await.expect("it is taken");
     about(10.0, closed(&mut half).await);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_has_said_nothing_does_not_hold_up_a_shutdown() {
+async fn silent_client_does_not_delay_shutdown() {
     let cluster = Cluster::start(0);
     let server = Server::new(cluster.router(1))
         .handshake_timeout(Duration::from_secs(600))
@@ -136,7 +136,8 @@ async fn a_client_that_reads_nothing_is_disconnected() {
     let server = InMemory::serve(Server::new(cluster.router(1)));
     let mut connection = server.connect();
     connection.write_all(PREFACE).await.expect("it is taken");
-    // The answers to these pings fill the connection. Then the server cannot write its own, nor that it ends.
+    // The ping acknowledgements fill the connection, so the server can send neither a ping nor
+    // GOAWAY.
     let ping = b"\0\0\x08\x06\0\0\0\0\0\0\0\0\0\0\0\0\0";
     let until_closed = async { while connection.write_all(ping).await.is_ok() {} };
     let waited = tokio::time::timeout(Duration::from_secs(60), until_closed).await;
@@ -144,7 +145,7 @@ async fn a_client_that_reads_nothing_is_disconnected() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_to_which_no_more_connections_come_shuts_down_within_its_grace() {
+async fn end_of_incoming_connections_shuts_down_within_the_grace_period() {
     let cluster = Cluster::start(0);
     let server = Server::new(cluster.router(1)).without_keep_alive();
     let server = InMemory::serve(server.grace(Duration::from_secs(3)));
@@ -178,7 +179,7 @@ async fn connections_beyond_the_limit_are_closed_until_others_have_ended() {
     }
     closed(&mut connect().await).await;
     drop(first);
-    // The server notices that there is room, and serves.
+    // The server accepts connections again once it notices the closed one.
     let manager = Manager::builder().address(server.address().to_string());
     let numbered = tests::numbered_replica::connect(manager, Count(1)).await;
     let answered = async {
@@ -186,5 +187,5 @@ async fn connections_beyond_the_limit_are_closed_until_others_have_ended() {
         let node = numbered.nodes().next().expect("a node");
         while node.call(request(1)).await.is_err() {}
     };
-    soon("room for another connection", answered).await;
+    soon("capacity for another connection", answered).await;
 }

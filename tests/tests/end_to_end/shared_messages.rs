@@ -1,4 +1,4 @@
-//! Services whose messages are in another crate, by `extern_path`.
+//! Services that import their messages from another crate with `extern_path`.
 
 use gorums_runtime::testing::replicas;
 use gorums_runtime::{Context, Replies};
@@ -10,7 +10,7 @@ use tests::golden::shared_messages::imports_gorums::{
 };
 use tonic::Status;
 
-/// Answers with what it is asked, and with its length.
+/// Replies with the request's value or its length.
 struct Replica;
 
 impl ImportsReplica for Replica {

@@ -8,11 +8,11 @@ use tests::numbered_replica::{Cluster, Event, request, wish};
 use tests::soon;
 use tokio::sync::oneshot;
 
-/// Each is awaited before the next, and so has a frame of its own.
+/// Each call is awaited before the next, so each gets its own DATA frame.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_way_calls_to_a_busy_replica_are_held_back_and_all_handled_in_their_order() {
+async fn busy_replica_applies_backpressure_and_handles_one_way_calls_in_order() {
     const CALLS: u64 = 20_000;
-    /// More than the replica takes in, so that the others wait in its connection.
+    /// More than the backlog holds, so the rest is buffered in the connection.
     const BEFORE_THE_FIRST_ENDS: u64 = 4_000;
     let mut cluster = Cluster::start_on(Transport::NodeStream, 0);
     cluster.serve(1, StreamLimits::new().backlog(100, usize::MAX));
@@ -28,7 +28,7 @@ async fn one_way_calls_to_a_busy_replica_are_held_back_and_all_handled_in_their_
                 let _ = many.take().map(|many| many.send(()));
             }
         }
-        // The node stays connected until then.
+        // Return the handle to keep the node connected.
         node
     });
     soon("many calls", are_many).await.expect("they are sent");
@@ -44,14 +44,14 @@ async fn one_way_calls_to_a_busy_replica_are_held_back_and_all_handled_in_their_
 }
 
 #[tokio::test]
-async fn what_may_be_lost_with_a_stream_is_reported_as_the_nodes_error() {
+async fn unacknowledged_one_way_messages_are_reported_when_the_stream_fails() {
     let cluster = Cluster::start_on(Transport::NodeStream, 1);
     let numbered = cluster.numbered(1).await;
     let node = numbered.nodes().next().expect("a node");
     for number in 0..3 {
         node.unicast(request(number)).await.expect("sent");
     }
-    // The answer shows that the node has read the messages before it, and no others.
+    // This reply acknowledges the earlier messages, but not the later ones.
     node.call(request(3)).await.expect("a reply");
     node.unicast(wish(4, Wish::Wait)).await.expect("sent");
     node.unicast(request(5)).await.expect("sent");

@@ -1,4 +1,4 @@
-//! Calls that are sent before anybody waits for them.
+//! Calls that run in the background after `start`.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use tests::{on_both, settle};
 use tonic::Code;
 
 #[tokio::test(start_paused = true)]
-async fn a_started_call_goes_on_without_being_polled() {
+async fn started_call_runs_without_being_polled() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 3);
         let register = cluster.register(3, Count(2)).await;
@@ -26,7 +26,7 @@ async fn a_started_call_goes_on_without_being_polled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handle_tells_whether_its_call_has_ended_and_which_nodes_decided_it() {
+async fn handle_reports_completion_and_the_deciding_nodes() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let mut cluster = Cluster::start(transport, vec![Behaviour::AnswerAfter(gate.clone()); 3]);
@@ -43,7 +43,7 @@ async fn a_handle_tells_whether_its_call_has_ended_and_which_nodes_decided_it() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropping_a_handle_withdraws_its_call() {
+async fn dropping_a_handle_cancels_its_call() {
     on_both(async |transport| {
         let mut cluster =
             Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
@@ -57,7 +57,7 @@ async fn dropping_a_handle_withdraws_its_call() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_detached_call_goes_on() {
+async fn detached_call_keeps_running() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let mut cluster = Cluster::start(transport, vec![Behaviour::AnswerAfter(gate.clone()); 3]);
@@ -74,35 +74,35 @@ async fn a_detached_call_goes_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_options_of_a_service_hold_for_each_of_its_calls() {
+async fn stub_options_apply_to_every_call() {
     on_both(async |transport| {
         let mut cluster =
             Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
         let register = cluster.register(3, Count(2)).await;
         let options = CallOptions::new().timeout(Duration::from_millis(50));
-        let hurried = register.with_options(options);
+        let with_timeout = register.with_options(options);
 
-        let error = hurried.read(ReadRequest {}).await.expect_err("late");
+        let error = with_timeout.read(ReadRequest {}).await.expect_err("late");
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
-        let error = hurried
+        let error = with_timeout
             .read(ReadRequest {})
             .start()
             .await
             .expect_err("late");
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
-        let node = hurried.node(Network::id(1)).expect("a node");
+        let node = with_timeout.node(Network::id(1)).expect("a node");
         let error = node.read_no_qc(ReadRequest {}).await.expect_err("late");
         assert_eq!(error.code(), Code::DeadlineExceeded);
 
-        let patient = tokio::spawn(register.read(ReadRequest {}).into_future());
+        let without_timeout = tokio::spawn(register.read(ReadRequest {}).into_future());
         cluster.wait_for(&[1, 2, 3], arrived).await;
-        assert!(!patient.is_finished());
+        assert!(!without_timeout.is_finished());
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_may_have_another_deadline_than_its_service() {
+async fn call_timeout_overrides_the_stub_timeout() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
         let register = cluster.register(3, Count(2)).await;

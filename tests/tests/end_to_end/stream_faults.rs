@@ -1,4 +1,4 @@
-//! Nodes whose streams break, or that do not read them.
+//! Node streams that break, stall or are rejected.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -30,7 +30,7 @@ fn node(numbered: &NumberedConfiguration<Count>, number: u32) -> NumberedNode {
     numbered.node(NodeId::new(number)).expect("a node")
 }
 
-/// Metadata of so many bytes, with which a message is as large.
+/// Returns metadata that adds about `bytes` bytes to a message.
 fn padding(bytes: usize) -> MetadataMap {
     let mut metadata = MetadataMap::new();
     let padding = "x".repeat(bytes).parse().expect("ASCII");
@@ -38,30 +38,30 @@ fn padding(bytes: usize) -> MetadataMap {
     metadata
 }
 
-/// Three nodes of which the first is out of order, and whose queues are small; two decide.
-fn one_of_three_is_bad(cluster: &Cluster) -> ManagerBuilder {
+/// Returns a builder for three nodes with small send queues.
+fn small_queues(cluster: &Cluster) -> ManagerBuilder {
     cluster.network.manager(3).queue_limit(100, 1024 * 1024)
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_reads_nothing_costs_the_others_nothing_and_its_queue_is_bounded() {
+async fn stalled_node_has_a_bounded_queue_and_does_not_delay_others() {
     let cluster = Cluster::start(3);
     cluster.network.stick(1);
-    let numbered = connect(one_of_three_is_bad(&cluster), Count(2)).await;
-    its_queue_fills_up(&numbered).await;
+    let numbered = connect(small_queues(&cluster), Count(2)).await;
+    check_full_queue(&numbered).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_is_slow_to_connect_costs_the_others_nothing_and_its_queue_is_bounded() {
+async fn connecting_node_has_a_bounded_queue_and_does_not_delay_others() {
     let cluster = Cluster::start(3);
     cluster.network.silence(1);
-    let builder = one_of_three_is_bad(&cluster).connect_timeout(3600 * SECOND);
+    let builder = small_queues(&cluster).connect_timeout(3600 * SECOND);
     let numbered = connect(builder, Count(2)).await;
-    its_queue_fills_up(&numbered).await;
+    check_full_queue(&numbered).await;
 }
 
-/// Calls until node 1 has no room for more, and looks at what becomes of further calls.
-async fn its_queue_fills_up(numbered: &NumberedConfiguration<Count>) {
+/// Fills the send queue of node 1 and checks how each call type reacts.
+async fn check_full_queue(numbered: &NumberedConfiguration<Count>) {
     let start = Instant::now();
     let mut errors = numbered.configuration().node_errors();
     // Far more than the queue and the connection hold.
@@ -76,7 +76,7 @@ async fn its_queue_fills_up(numbered: &NumberedConfiguration<Count>) {
     );
 
     let all = NumberedConfiguration::new(numbered.configuration().clone()).with_spec(Count(3));
-    let error = all.quorum(request(0)).await.expect_err("no room");
+    let error = all.quorum(request(0)).await.expect_err("the queue is full");
     assert_eq!(start.elapsed(), Duration::ZERO);
     let codes: Vec<_> = error
         .errors()
@@ -88,12 +88,18 @@ async fn its_queue_fills_up(numbered: &NumberedConfiguration<Count>) {
         (2, vec![(1, Code::ResourceExhausted)])
     );
 
-    // Where the caller waits for the send itself, it waits for room.
+    // Node calls and awaited multicasts wait for capacity.
     let error = node(numbered, 1).call(request(0)).timeout(SECOND).await;
-    assert_eq!(error.expect_err("no room").code(), Code::DeadlineExceeded);
+    assert_eq!(
+        error.expect_err("the queue is full").code(),
+        Code::DeadlineExceeded
+    );
     assert_eq!(start.elapsed().as_secs(), 1);
     let in_time = numbered.with_options(gorums_runtime::CallOptions::new().timeout(SECOND));
-    let error = in_time.multicast(request(0)).await.expect_err("no room");
+    let error = in_time
+        .multicast(request(0))
+        .await
+        .expect_err("the queue is full");
     let codes: Vec<_> = error
         .errors()
         .iter()
@@ -102,7 +108,7 @@ async fn its_queue_fills_up(numbered: &NumberedConfiguration<Count>) {
     assert_eq!(codes, [(1, Code::DeadlineExceeded)]);
     assert_eq!(start.elapsed().as_secs(), 2);
 
-    // Nobody waits for what is detached: it is dropped.
+    // A detached multicast is dropped instead.
     let mut errors = numbered.configuration().node_errors();
     numbered.multicast(request(0)).detach();
     let error = errors.next().await.expect("an error");
@@ -131,7 +137,7 @@ async fn replies_that_a_caller_leaves_unread_do_not_block_the_nodes_other_calls(
             .expect("a reply");
     }
     settle().await;
-    // What is not bounded by its reader is by a limit; the handler is told.
+    // The reply limit bounds the unread replies and cancels the handler.
     let outcomes: Vec<_> = unread.map(|(_, outcome)| outcome).collect().await;
     assert!(outcomes.len() < 20_000, "{}", outcomes.len());
     let error = outcomes
@@ -193,17 +199,17 @@ async fn callers_at_a_reconnect_share_the_new_stream() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_beyond_the_limit_is_refused_and_its_stream_goes_on() {
+async fn oversized_request_is_rejected_without_closing_the_stream() {
     let cluster = Cluster::start(1);
     let router = Router::from(cluster.service(1)).max_message_size(8);
     cluster.network.serve(1, router);
     let numbered = cluster.numbered(1).await;
     let first = node(&numbered, 1);
-    // The client sends no more. The rest of the message is too much for the server.
-    let most = StreamLimits::METADATA_BYTES - 20;
+    // Just within the client's metadata limit, but the whole message exceeds the server's limit.
+    let max = StreamLimits::METADATA_BYTES - 20;
     let held = tokio::spawn(first.call(wish(1, Wish::Release)).into_future());
     for number in 2..=10 {
-        let large = first.call(request(number)).metadata(padding(most));
+        let large = first.call(request(number)).metadata(padding(max));
         let error = large.await.expect_err("too large");
         assert_eq!(error.code(), Code::OutOfRange, "{error}");
     }
@@ -238,7 +244,7 @@ impl Service<http::Request<Body>> for Refusing {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_refuses_streams_is_left_alone_for_longer_and_longer() {
+async fn rejected_streams_back_off_exponentially() {
     let network = Network::new(Transport::NodeStream);
     let refusing = Refusing::default();
     network.serve(1, Router::new().add_service(refusing.clone()));
@@ -258,7 +264,7 @@ async fn a_node_that_refuses_streams_is_left_alone_for_longer_and_longer() {
         assert_eq!(start.elapsed(), Duration::ZERO);
         refusing.0.load(Ordering::SeqCst)
     };
-    // Each wait is between half and all of twice the previous one, at most four seconds.
+    // The delay doubles up to four seconds, and jitter reduces it by up to half.
     for (made, wait) in [
         (1, SECOND),
         (2, 2 * SECOND),
@@ -283,7 +289,7 @@ async fn a_node_that_refuses_streams_is_left_alone_for_longer_and_longer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_on_which_nothing_was_answered_is_opened_anew_at_once_if_it_lasted() {
+async fn long_lived_stream_without_replies_reopens_without_backoff() {
     let mut cluster = Cluster::start(1);
     let numbered = cluster.numbered(1).await;
     for number in 1..=10 {

@@ -24,15 +24,15 @@ use tonic::{Code, Status};
 
 const REPLICAS: u8 = 4;
 
-/// How many calls are under way at once, at most: each node's queue has room for more.
-const UNDER_WAY: usize = 1000;
+/// Less than the capacity of each node's send queue.
+const MAX_IN_FLIGHT: usize = 1000;
 
-/// Starts calls of all types, each with the next number, and finishes them when there are many.
+/// Starts sequentially numbered calls of all types, up to [`MAX_IN_FLIGHT`] at a time.
 struct Caller {
     numbered: NumberedConfiguration<Count>,
     nodes: Vec<NumberedNode>,
     number: u64,
-    under_way: FuturesUnordered<BoxFuture<'static, Result<(), String>>>,
+    in_flight: FuturesUnordered<BoxFuture<'static, Result<(), String>>>,
     failed: usize,
 }
 
@@ -43,7 +43,7 @@ impl Caller {
             nodes: numbered.nodes().collect(),
             numbered,
             number: 0,
-            under_way: FuturesUnordered::new(),
+            in_flight: FuturesUnordered::new(),
             failed: 0,
         }
     }
@@ -52,8 +52,8 @@ impl Caller {
     async fn call(&mut self, calls: u64) {
         for _ in 0..calls {
             self.start();
-            if self.under_way.len() >= UNDER_WAY {
-                self.finish(UNDER_WAY / 2).await;
+            if self.in_flight.len() >= MAX_IN_FLIGHT {
+                self.finish(MAX_IN_FLIGHT / 2).await;
             }
         }
     }
@@ -74,19 +74,19 @@ impl Caller {
             6 => ended(self.numbered.aggregate(request).first().into_future()),
             _ => ended(self.numbered.multicast_stream(request)),
         };
-        self.under_way.extend(call);
+        self.in_flight.extend(call);
     }
 
-    /// Finishes calls until at most `left` are under way.
+    /// Awaits calls until at most `left` are in flight.
     async fn finish(&mut self, left: usize) {
-        while self.under_way.len() > left {
-            let ended = self.under_way.next().await.expect("a call");
+        while self.in_flight.len() > left {
+            let ended = self.in_flight.next().await.expect("a call");
             self.failed += usize::from(ended.is_err());
         }
     }
 }
 
-/// What becomes of a call, which is started by being polled once; none if it ends with that.
+/// Starts a call by polling it once. Returns `None` if it completes immediately.
 fn ended<T, E: std::fmt::Display>(
     call: impl Future<Output = Result<T, E>> + Send + 'static,
 ) -> Option<BoxFuture<'static, Result<(), String>>> {
@@ -105,14 +105,14 @@ fn is_increasing(numbers: &[u64]) -> bool {
 }
 
 #[tokio::test]
-async fn a_hundred_thousand_calls_of_all_types_arrive_in_the_order_in_which_they_were_started() {
+async fn calls_of_all_types_arrive_in_start_order() {
     const CALLS: u64 = 100_000;
     let mut cluster = Cluster::start(REPLICAS);
     let mut caller = Caller::new(&cluster).await;
     caller.call(CALLS).await;
     caller.finish(0).await;
     assert_eq!(caller.failed, 0);
-    // What a node has answered comes after all that it was sent before.
+    // A reply proves that the node has dispatched all earlier requests.
     let last: Vec<_> = caller
         .nodes
         .iter()
@@ -127,7 +127,7 @@ async fn a_hundred_thousand_calls_of_all_types_arrive_in_the_order_in_which_they
         let out_of_order = began.windows(2).position(|pair| pair[0] >= pair[1]);
         let around = out_of_order.map(|at| &began[at.saturating_sub(5)..(at + 7).min(began.len())]);
         assert!(around.is_none(), "replica {replica}: {around:?}");
-        // Of each eight calls, six go to all nodes, and two to one of the four.
+        // Six of every eight calls go to all nodes, and two go to a single node.
         assert_eq!(
             began.len() as u64,
             CALLS * 6 / 8 + CALLS / 8 / 2 + 1,
@@ -137,7 +137,7 @@ async fn a_hundred_thousand_calls_of_all_types_arrive_in_the_order_in_which_they
 }
 
 #[tokio::test]
-async fn calls_that_are_sent_arrive_in_that_order_though_nobody_polls_them() {
+async fn sent_calls_arrive_in_order_without_being_polled() {
     let mut cluster = Cluster::start(1);
     let numbered = cluster.numbered(1).await;
     let node = numbered.nodes().next().expect("a node");
@@ -150,11 +150,11 @@ async fn calls_that_are_sent_arrive_in_that_order_though_nobody_polls_them() {
 }
 
 #[tokio::test]
-async fn a_task_that_has_used_its_turn_up_still_starts_its_calls_in_order() {
+async fn order_holds_when_the_coop_budget_is_exhausted() {
     let mut cluster = Cluster::start(REPLICAS);
     let mut caller = Caller::new(&cluster).await;
     caller.call(1).await;
-    // tokio's own futures are pending from now on, until the task has let others run.
+    // Exhaust the budget, so that tokio's own futures are pending until the task yields.
     poll_fn(|cx| {
         while let Poll::Ready(budget) = poll_proceed(cx) {
             budget.made_progress();
@@ -178,7 +178,7 @@ async fn a_task_that_has_used_its_turn_up_still_starts_its_calls_in_order() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn numbers_go_on_increasing_when_nodes_are_connected_to_again() {
+async fn order_holds_across_reconnects() {
     let mut cluster = Cluster::start(REPLICAS);
     let mut caller = Caller::new(&cluster).await;
     for round in 0..50 {
@@ -191,7 +191,7 @@ async fn numbers_go_on_increasing_when_nodes_are_connected_to_again() {
             0 => cluster.network.cut(1),
             _ => cluster.network.kill(2),
         }
-        // These are on their way when the node is noticed to be gone.
+        // These calls are in flight when the client detects the failure.
         caller.call(8).await;
         settle().await;
         if round % 2 == 1 {
@@ -215,26 +215,26 @@ async fn numbers_go_on_increasing_when_nodes_are_connected_to_again() {
 }
 
 #[tokio::test]
-async fn a_call_that_waits_for_room_in_the_queue_is_not_overtaken() {
+async fn call_waiting_for_queue_capacity_is_not_overtaken() {
     const CALLS: u64 = 3000;
     let mut cluster = Cluster::start(1);
     let manager = cluster.network.manager(1).queue_limit(4, 1024 * 1024);
     let numbered = connect(manager, Count(1)).await;
     let node = numbered.nodes().next().expect("a node");
-    let mut under_way = FuturesUnordered::new();
+    let mut in_flight = FuturesUnordered::new();
     for number in 1..=CALLS {
         let request = request(number);
-        under_way.extend(match number % 3 {
+        in_flight.extend(match number % 3 {
             0 => ended(numbered.multicast(request)),
             1 => ended(node.unicast(request)),
             _ => ended(node.call(request).into_future()),
         });
-        // Now and then the queue is emptied a little.
+        // Let the queue drain a little from time to time.
         if number % 10 == 0 {
             tokio::task::yield_now().await;
         }
         if number % 100 == 0 {
-            while let Some(outcome) = under_way.next().await {
+            while let Some(outcome) = in_flight.next().await {
                 outcome.expect("there is room in time");
             }
         }
@@ -246,13 +246,12 @@ async fn a_call_that_waits_for_room_in_the_queue_is_not_overtaken() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_that_failed_is_never_handled_after_a_later_one_though_the_replica_has_not_noticed()
-{
+async fn request_on_a_half_open_connection_is_not_handled_after_a_later_one() {
     let mut cluster = Cluster::start(1);
     let network = cluster.network.clone();
     let cut = watch::Sender::new(());
     let cuts = cut.clone();
-    // When it is cut, the client's end of a connection breaks. The replica's does not.
+    // A cut breaks only the client's end of the connection.
     let builder = cluster.network.manager(1).connector(move |address| {
         let (network, mut cut) = (network.clone(), cuts.subscribe());
         async move {
@@ -279,7 +278,7 @@ async fn a_write_that_failed_is_never_handled_after_a_later_one_though_the_repli
         let error = failed.await.expect_err("the connection broke");
         assert_eq!(error.errors()[0].code(), Code::Unavailable);
     }
-    // The next stream may be opened again.
+    // Wait for the back-off to expire.
     tokio::time::sleep(Backoff::default().max()).await;
     let third = numbered.quorum(request(3)).start();
     settle().await;
@@ -292,16 +291,16 @@ async fn a_write_that_failed_is_never_handled_after_a_later_one_though_the_repli
     assert_eq!(cluster.past_events(), expected);
 }
 
-/// Counts requests in their order, and answers once two have begun.
+/// Numbers requests in dispatch order and replies once two are running.
 struct InPairs {
-    begun: AtomicU64,
+    started: AtomicU64,
     pair: Barrier,
 }
 
 impl PingerReplica for InPairs {
     async fn ping(&self, ctx: &Context, _: Ping) -> Result<Pong, Status> {
         let paired = ctx.release_while(async {
-            let count = self.begun.fetch_add(1, Ordering::Relaxed) + 1;
+            let count = self.started.fetch_add(1, Ordering::Relaxed) + 1;
             self.pair.wait().await;
             Pong { count }
         });
@@ -314,10 +313,10 @@ impl PingerReplica for InPairs {
 }
 
 #[tokio::test]
-async fn what_a_handler_waits_for_begins_in_order_and_holds_nobody_up() {
+async fn release_while_starts_in_order_without_blocking_the_stream() {
     let replicas = testing::replicas(1, |_| {
         PingerReplicaServer::new(InPairs {
-            begun: AtomicU64::new(0),
+            started: AtomicU64::new(0),
             pair: Barrier::new(2),
         })
     });

@@ -1,4 +1,4 @@
-//! Replicas on node streams: the order of their handlers, and what one client may ask of them.
+//! The server side of node streams: dispatch order, per-client limits and shutdown.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ fn start(node: &NumberedNode, request: Request) -> tokio::task::JoinHandle<Resul
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_is_started_when_the_one_before_has_returned() {
+async fn next_handler_starts_when_the_previous_one_returns() {
     let (mut cluster, node) = one(StreamLimits::default()).await;
     let first = start(&node, wish(1, Wish::Wait));
     let second = start(&node, request(2));
@@ -67,7 +67,7 @@ async fn a_handler_is_started_when_the_one_before_has_returned() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_is_started_when_the_one_before_has_released() {
+async fn next_handler_starts_when_the_previous_one_releases() {
     let (mut cluster, node) = one(StreamLimits::default()).await;
     let first = start(&node, wish(1, Wish::Release));
     let second = start(&node, request(2));
@@ -78,7 +78,7 @@ async fn a_handler_is_started_when_the_one_before_has_released() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_handler_of_a_concurrent_method_holds_no_other_up() {
+async fn concurrent_method_does_not_block_the_stream() {
     let (cluster, node) = one(StreamLimits::default()).await;
     let call = node.concurrent_call(wish(1, Wish::Wait)).into_future();
     let first = tokio::spawn(call);
@@ -100,7 +100,7 @@ async fn a_slow_handler_of_one_client_does_not_hold_up_another_client() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_that_panics_answers_and_its_stream_goes_on() {
+async fn handler_panic_does_not_close_the_stream() {
     let (cluster, node) = one(StreamLimits::default()).await;
     let before = start(&node, wish(1, Wish::Release));
     settle().await;
@@ -118,7 +118,7 @@ async fn a_handler_that_panics_answers_and_its_stream_goes_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_more_handlers_of_a_stream_run_at_once_than_the_limit_says() {
+async fn concurrent_handlers_per_stream_are_limited() {
     let (mut cluster, node) = one(StreamLimits::new().handlers(3)).await;
     let calls: Vec<_> = (1..=6)
         .map(|number| start(&node, wish(number, Wish::Release)))
@@ -132,17 +132,17 @@ async fn no_more_handlers_of_a_stream_run_at_once_than_the_limit_says() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_is_not_read_from_beyond_the_requests_of_a_backlog_and_loses_nothing() {
-    its_backlog_fills_up(StreamLimits::new().backlog(10, usize::MAX)).await;
+async fn backlog_request_limit_applies_backpressure_without_loss() {
+    check_full_backlog(StreamLimits::new().backlog(10, usize::MAX)).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_is_not_read_from_beyond_the_bytes_of_a_backlog_whatever_they_are_of() {
-    its_backlog_fills_up(StreamLimits::new().backlog(usize::MAX, 100_000)).await;
+async fn backlog_byte_limit_includes_metadata() {
+    check_full_backlog(StreamLimits::new().backlog(usize::MAX, 100_000)).await;
 }
 
-/// Makes many small calls with large metadata, of which the first takes long.
-async fn its_backlog_fills_up(limits: StreamLimits) {
+/// Blocks the first handler and then makes many small calls with large metadata.
+async fn check_full_backlog(limits: StreamLimits) {
     const CALLS: u64 = 2000;
     let mut cluster = Cluster::start(0);
     cluster.serve(1, limits);
@@ -163,8 +163,11 @@ async fn its_backlog_fills_up(limits: StreamLimits) {
         })
         .collect();
     settle().await;
-    // What is on its way fills the connection, and then the client's queue.
-    let error = numbered.quorum(request(0)).await.expect_err("no room");
+    // The pending requests fill the connection and then the client's queue.
+    let error = numbered
+        .quorum(request(0))
+        .await
+        .expect_err("the queue is full");
     assert_eq!(error.errors()[0].code(), Code::ResourceExhausted);
     cluster.gate.open();
     first.await.expect("no panic").expect("a reply");
@@ -174,8 +177,8 @@ async fn its_backlog_fills_up(limits: StreamLimits) {
     assert_eq!(cluster.began_at(1), (1..=CALLS).collect::<Vec<_>>());
 }
 
-/// A server of one replica on a port, and its node.
-async fn on_a_port(server: Server) -> (gorums_runtime::server::RunningServer, NumberedNode) {
+/// Serves `server` over TCP and returns it with a connected stub.
+async fn serve_tcp(server: Server) -> (gorums_runtime::server::RunningServer, NumberedNode) {
     let running = server
         .bind("127.0.0.1:0")
         .await
@@ -192,12 +195,12 @@ async fn connected_to(address: String) -> NumberedNode {
 }
 
 #[tokio::test]
-async fn an_address_has_no_more_streams_than_the_limit_says() {
+async fn streams_per_address_are_limited() {
     let cluster = Cluster::start(0);
     let router = cluster
         .router(1)
         .stream_limits(StreamLimits::new().streams_per_address(1));
-    let (running, first) = on_a_port(Server::new(router)).await;
+    let (running, first) = serve_tcp(Server::new(router)).await;
     first.call(request(1)).await.expect("a reply");
     let second = connected_to(running.address().to_string()).await;
     let error = second.call(request(2)).await.expect_err("one too many");
@@ -210,17 +213,17 @@ async fn an_address_has_no_more_streams_than_the_limit_says() {
         "{error}"
     );
     drop(first);
-    // The server notices that the first is gone, and the second tries again.
+    // Retry until the server has noticed that the first stream is closed.
     let again = async { while second.call(request(3)).await.is_err() {} };
-    soon("room for another stream", again).await;
+    soon("capacity for another stream", again).await;
 }
 
 #[tokio::test]
-async fn clients_that_give_no_name_are_told_apart_by_their_connections() {
+async fn anonymous_clients_are_limited_per_connection() {
     let cluster = Cluster::start(0);
     let limits = StreamLimits::new().streams_per_peer(1);
     let router = cluster.router(1).stream_limits(limits);
-    let (running, first) = on_a_port(Server::new(router)).await;
+    let (running, first) = serve_tcp(Server::new(router)).await;
     let second = connected_to(running.address().to_string()).await;
     let open = |node| RawClient::open_to(node, &[]);
     let _stream = open(first.as_node()).await.expect("a stream");
@@ -230,11 +233,11 @@ async fn clients_that_give_no_name_are_told_apart_by_their_connections() {
 }
 
 #[tokio::test]
-async fn a_server_that_shuts_down_finishes_the_calls_that_have_begun_and_refuses_the_others() {
+async fn shutdown_finishes_running_calls_and_rejects_queued_ones() {
     let mut cluster = Cluster::start(0);
-    let (running, node) = on_a_port(Server::new(cluster.router(1))).await;
+    let (running, node) = serve_tcp(Server::new(cluster.router(1))).await;
     let released = start(&node, wish(1, Wish::Release));
-    let begun = start(&node, wish(2, Wish::Wait));
+    let in_flight = start(&node, wish(2, Wish::Wait));
     let waiting = start(&node, request(3));
     assert_eq!(
         (cluster.event().await, cluster.event().await),
@@ -244,18 +247,18 @@ async fn a_server_that_shuts_down_finishes_the_calls_that_have_begun_and_refuses
     assert_eq!(waiting.await.expect("no panic"), Err(Code::Unavailable));
     cluster.gate.open();
     assert_eq!(released.await.expect("no panic"), Ok(1));
-    assert_eq!(begun.await.expect("no panic"), Ok(2));
+    assert_eq!(in_flight.await.expect("no panic"), Ok(2));
     shutdown.await.expect("no panic").expect("it stops");
     let error = node.call(request(4)).await.expect_err("it is down");
     assert_eq!(error.code(), Code::Unavailable);
 }
 
 #[tokio::test]
-async fn requests_beyond_what_may_wait_on_all_streams_of_a_peer_are_handled_when_there_is_room() {
+async fn peer_backlog_limit_delays_requests_without_loss() {
     let cluster = Cluster::start(0);
     let limits = StreamLimits::new().peer_backlog_bytes(1);
     let router = cluster.router(1).stream_limits(limits);
-    let (running, first) = on_a_port(Server::new(router)).await;
+    let (running, first) = serve_tcp(Server::new(router)).await;
     let mut nodes = vec![first];
     for _ in 1..4 {
         nodes.push(connected_to(running.address().to_string()).await);
@@ -275,7 +278,7 @@ async fn requests_beyond_what_may_wait_on_all_streams_of_a_peer_are_handled_when
 }
 
 #[tokio::test]
-async fn a_tonic_server_of_ones_own_shuts_down_once_its_node_streams_have_ended() {
+async fn custom_tonic_server_shuts_down_after_its_node_streams_drain() {
     let mut cluster = Cluster::start(0);
     let router = cluster.router(1);
     let streams = router.stream_shutdown();
@@ -290,22 +293,22 @@ async fn a_tonic_server_of_ones_own_shuts_down_once_its_node_streams_have_ended(
         });
     let server = tokio::spawn(server);
     let node = connected_to(address).await;
-    let begun = start(&node, wish(1, Wish::Wait));
+    let in_flight = start(&node, wish(1, Wish::Wait));
     assert_eq!(cluster.event().await, began(1));
     stop.send(()).expect("it runs");
     settle().await;
     assert!(!server.is_finished());
     cluster.gate.open();
-    assert_eq!(begun.await.expect("no panic"), Ok(1));
+    assert_eq!(in_flight.await.expect("no panic"), Ok(1));
     let ended = soon("the end of the server", server).await;
     ended.expect("no panic").expect("it stops");
 }
 
 #[tokio::test]
-async fn a_server_that_shuts_down_leaves_no_call_without_an_end_after_its_grace() {
+async fn shutdown_fails_remaining_calls_after_the_grace_period() {
     let mut cluster = Cluster::start(0);
     let server = Server::new(cluster.router(1)).grace(Duration::from_millis(50));
-    let (running, node) = on_a_port(server).await;
+    let (running, node) = serve_tcp(server).await;
     let call = start(&node, wish(1, Wish::Wait));
     assert_eq!(cluster.event().await, began(1));
     running.shutdown().await.expect("it stops");

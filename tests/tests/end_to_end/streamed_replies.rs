@@ -17,7 +17,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::Instant;
 use tonic::{Code, Status, Streaming};
 
-/// Streams chunks of so many bytes: as many as it is set to, and then it waits until nobody waits for more.
+/// Streams `chunks` chunks of `bytes` bytes, then waits for cancellation.
 #[derive(Clone, Copy, Debug)]
 struct Streamer {
     chunks: usize,
@@ -67,8 +67,8 @@ impl TransferReplica for Streamer {
     }
 }
 
-/// Three nodes, of which the first streams `bad` and the others one small chunk each. A call holds 100 replies and 10,000
-/// bytes of each.
+/// Starts three nodes: `bad`, and two that send one small chunk. The reply limit per node is 100
+/// replies and 10,000 bytes.
 async fn one_of_three(transport: Transport, bad: TransferReplicaServer) -> Manager {
     let network = Network::new(transport);
     network.serve(1, bad);
@@ -85,7 +85,7 @@ fn download(manager: &Manager) -> AggregateCall<Download> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_node_is_no_majority_however_often_it_replies() {
+async fn repeated_replies_from_one_node_are_not_a_majority() {
     on_both(async |transport| {
         let network = Network::new(transport);
         network.serve(1, Streamer::of(50, 10));
@@ -123,7 +123,7 @@ fn failures(error: &gorums_runtime::errors::QuorumCallError) -> Vec<(NodeId, Cod
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_sends_more_than_a_quorum_function_may_hold_fails_alone() {
+async fn exceeding_the_reply_limit_fails_only_that_node() {
     on_both(async |transport| {
         for bad in [Streamer::of(1000, 10), Streamer::of(1000, 900)] {
             let manager = one_of_three(transport, bad).await;
@@ -148,11 +148,11 @@ async fn a_node_that_sends_more_than_a_quorum_function_may_hold_fails_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replies_that_are_taken_make_room_for_more() {
+async fn taking_replies_frees_capacity() {
     on_both(async |transport| {
         let network = Network::new(transport);
         network.serve(1, Streamer::of(5000, 900));
-        // More than come at once.
+        // The limit exceeds the number of replies that arrive in one batch.
         let builder = network.manager(1).reply_limit(1000, 1_000_000);
         let manager = builder.connect().await.expect("up");
         let call = download(&manager).timeout(Duration::from_secs(1));
@@ -166,9 +166,9 @@ async fn replies_that_are_taken_make_room_for_more() {
     .await;
 }
 
-/// Over plain gRPC what is not read stays at the node: it fills the window of its own call.
+/// Node streams only: over plain gRPC, flow control keeps unread replies at the node.
 #[tokio::test(start_paused = true)]
-async fn a_node_whose_replies_are_left_unread_fails_alone() {
+async fn unread_replies_fail_only_their_node() {
     let manager = one_of_three(Transport::NodeStream, Streamer::of(1000, 10)).await;
     let mut responses = download(&manager).responses();
     let (first, _) = responses.next().await.expect("a reply");
@@ -195,7 +195,7 @@ async fn a_deadline_holds_while_a_node_streams_without_end() {
         network.serve(1, Streamer::of(usize::MAX, 40_000));
         let manager = network.manager(1).connect().await.expect("up");
         let timeout = Duration::from_millis(300);
-        // Far less than what a loaded machine takes when the deadline is not looked at, which is for ever.
+        // Generous enough for a loaded machine. A call that ignored its deadline would never end.
         let late = timeout + Duration::from_secs(2);
 
         let start = Instant::now();
@@ -220,26 +220,27 @@ async fn a_deadline_holds_while_a_node_streams_without_end() {
     .await;
 }
 
-/// A service whose handler fails, and leaves its sink to a task. That sends replies until it cannot, and tells why.
-struct Left;
+/// A service whose handler moves its sink to a task and then fails. The task sends until it gets an
+/// error, which it reports.
+struct DetachedSink;
 
-impl ServiceName for Left {
+impl ServiceName for DetachedSink {
     const NAME: &'static str = "streaming.Transfer";
 }
 
-impl Serve<UnboundedSender<Status>> for Left {
+impl Serve<UnboundedSender<Status>> for DetachedSink {
     fn add_handlers(handlers: &mut Handlers<UnboundedSender<Status>>) {
-        handlers.server_streaming(Download, leave);
+        handlers.server_streaming(Download, detach_sink);
     }
 }
 
-async fn leave(
-    tell: &UnboundedSender<Status>,
+async fn detach_sink(
+    report: &UnboundedSender<Status>,
     _: &Context,
     _: Receipt,
     replies: ReplySink<Chunk>,
 ) -> Result<(), Status> {
-    let tell = tell.clone();
+    let report = report.clone();
     tokio::spawn(async move {
         let refused = loop {
             match replies.send(Chunk::default()).await {
@@ -247,17 +248,17 @@ async fn leave(
                 Err(refused) => break refused,
             }
         };
-        tell.send(refused)
+        report.send(refused)
     });
     Err(Status::aborted("as wished"))
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_sink_that_outlives_a_call_that_has_failed_takes_no_more_replies() {
+async fn sink_rejects_replies_after_its_call_has_failed() {
     on_both(async |transport| {
         let network = Network::new(transport);
-        let (tell, mut refused) = Events::channel();
-        network.serve(1, ReplicaServer::<Left>::new(tell));
+        let (report, mut refused) = Events::channel();
+        network.serve(1, ReplicaServer::<DetachedSink>::new(report));
         let manager = network.manager(1).connect().await.expect("all up");
         let replies: Vec<_> = download(&manager).responses().collect().await;
         let (_, last) = replies.last().expect("how it ended");

@@ -1,4 +1,4 @@
-//! Calls that contact some of the nodes first.
+//! Thrifty and hedged calls.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use tonic::{Code, Status};
 
 const MS: Duration = Duration::from_millis(1);
 
-/// Replicas, their majorities, and the service on them.
+/// A cluster with a stub and its majority quorum system.
 struct Setup {
     cluster: Cluster,
     caller: Caller<()>,
@@ -48,14 +48,14 @@ impl Setup {
         AggregateCall::new(&self.caller, ReadRequest {})
     }
 
-    /// The first quorum is that of the nodes with the least ids.
+    /// Returns a policy that always picks the majority with the lowest ids.
     fn first_nodes(&self) -> Thrifty {
         let ids = self.caller.configuration().node_ids().collect::<Vec<_>>();
         let first = ids[..ids.len() / 2 + 1].to_vec();
         Thrifty::distribution(&self.majority, [(first, 1.0)]).expect("a majority")
     }
 
-    /// The replicas to which requests have come since the last look, in ascending order.
+    /// Returns the replicas contacted since the previous call, in ascending order.
     async fn contacted(&mut self) -> Vec<u8> {
         settle().await;
         let events = self.cluster.past_events();
@@ -134,7 +134,7 @@ async fn the_fastest_quorum_is_contacted() {
                 .expect("two");
             others += usize::from(setup.contacted().await != [2, 3]);
         }
-        // One call in 64 contacts any quorum.
+        // One call in 64 contacts a random quorum.
         assert!(others < 20, "{others} of 100 went to the slow node");
     })
     .await;
@@ -155,7 +155,7 @@ async fn a_node_that_fails_is_replaced_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_ends_when_the_nodes_that_are_left_are_no_quorum() {
+async fn call_fails_when_the_remaining_nodes_cannot_form_a_quorum() {
     on_both(async |transport| {
         let broken = || failing(Code::Internal);
         let mut setup = Setup::new(transport, [broken(), Behaviour::Answer, broken()]).await;
@@ -172,7 +172,7 @@ async fn a_call_ends_when_the_nodes_that_are_left_are_no_quorum() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_was_not_contacted_is_no_error() {
+async fn uncontacted_nodes_are_not_errors() {
     on_both(async |transport| {
         let mut setup = Setup::new(transport, [silent(), silent(), silent()]).await;
         let call = setup.read().thrifty(&setup.first_nodes());
@@ -196,7 +196,7 @@ async fn all_others_are_contacted_if_the_quorum_does_not_decide() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_late_node_is_replaced_after_the_delay_and_its_reply_still_counts() {
+async fn slow_node_is_hedged_and_its_reply_still_counts() {
     on_both(async |transport| {
         let (gate, other) = (Gate::closed(), Gate::closed());
         let behaviours = [
@@ -220,7 +220,7 @@ async fn a_late_node_is_replaced_after_the_delay_and_its_reply_still_counts() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_late_node_and_its_replacement_may_reply_at_once() {
+async fn slow_node_and_its_replacement_can_reply_together() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let late = || Behaviour::AnswerAfter(gate.clone());
@@ -249,7 +249,7 @@ async fn a_deadline_before_the_delay_ends_the_call() {
         let error = call.majority().await.expect_err("late");
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
         assert_eq!(setup.contacted().await, [1, 2]);
-        // With the deadline behind it, the replacement answers.
+        // If the deadline is after the hedging delay, the replacement answers.
         let call = setup.read().thrifty(&hedged).timeout(30 * MS);
         assert_eq!(call.majority().await.expect("hedged").len(), 2);
     })
@@ -270,14 +270,14 @@ async fn the_budget_bounds_hedges_when_all_nodes_are_slow() {
             call.await.expect_err("all are slow");
         }
         let extra = setup.contacted().await.len() - 20 * 3;
-        // Two tokens were there, and each call brought a quarter of one.
+        // The budget started with two tokens, and each call added a quarter.
         assert!((5..=7).contains(&extra), "{extra} hedges of 20 calls");
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_late_node_is_replaced_once_there_is_a_token_again() {
+async fn hedging_resumes_when_a_token_is_available() {
     on_both(async |transport| {
         let mut setup =
             Setup::new(transport, [Behaviour::Answer, silent(), Behaviour::Answer]).await;
@@ -295,7 +295,7 @@ async fn a_late_node_is_replaced_once_there_is_a_token_again() {
             "there was one token"
         );
         let waiting = if done[0] { two } else { one };
-        // The next call brings a token, and needs none itself before the one that waits looks again.
+        // The next call adds a token, which the waiting call takes before the new one needs it.
         let next = setup.read().thrifty(&hedged).majority().start();
         waiting.await.expect("replaced at last");
         drop(next);
@@ -305,7 +305,7 @@ async fn a_late_node_is_replaced_once_there_is_a_token_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_are_late_by_the_percentile_of_their_own_replies() {
+async fn hedging_delay_follows_each_nodes_latency_percentile() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let behaviours = [
@@ -370,7 +370,7 @@ async fn skipped_nodes_are_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dead_node_costs_thrifty_calls_nothing_but_its_replacement() {
+async fn dead_node_is_replaced_without_other_effects() {
     on_both(async |transport| {
         let mut setup = Setup::new(transport, answering::<5>()).await;
         setup.cluster.network.kill(1);
@@ -425,7 +425,7 @@ async fn methods_that_are_not_declared_idempotent_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn generated_quorum_calls_are_thrifty_by_the_options_of_their_handle() {
+async fn stub_options_make_generated_calls_thrifty() {
     on_both(async |transport| {
         let mut setup = Setup::new(transport, answering::<3>()).await;
         let register = setup.cluster.register(3, Count(2)).await;
@@ -455,15 +455,16 @@ impl Correct<Majority> for Read {
 
     fn correct(tally: Tally<'_, Self, Majority>) -> Option<Correction<usize>> {
         let replies = tally.replies.len();
-        Some(match tally.replies.is_majority() {
-            true => Correction::last(replies, replies as i32),
-            false => Correction::preliminary(replies, replies as i32),
+        Some(if tally.replies.is_majority() {
+            Correction::last(replies, replies as i32)
+        } else {
+            Correction::preliminary(replies, replies as i32)
         })
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn correctables_are_thrifty_by_their_options() {
+async fn call_options_make_correctables_thrifty() {
     on_both(async |transport| {
         let mut setup = Setup::new(transport, answering::<5>()).await;
         let options = CallOptions::new().thrifty(&setup.first_nodes());
@@ -476,7 +477,7 @@ async fn correctables_are_thrifty_by_their_options() {
 }
 
 #[test]
-fn late_nodes_are_replaced_after_the_runtime_ended_on_which_a_call_began() {
+fn hedging_survives_shutdown_of_the_runtime_that_started_the_call() {
     let runtime = || tokio::runtime::Runtime::new().expect("a runtime");
     let (of_manager, first, second) = (runtime(), runtime(), runtime());
     let setup = of_manager.block_on(async {
@@ -486,9 +487,9 @@ fn late_nodes_are_replaced_after_the_runtime_ended_on_which_a_call_began() {
     let hedged = setup.first_nodes().hedge_after(50 * MS);
     let call = setup.read().thrifty(&hedged).majority().into_future();
     let mut call = Box::pin(call);
-    // It sets its alarm on the first runtime.
-    let begun = first.block_on(async { (&mut call).now_or_never().is_none() });
-    assert!(begun);
+    // The first poll registers the hedging timer on the first runtime.
+    let is_pending = first.block_on(async { (&mut call).now_or_never().is_none() });
+    assert!(is_pending);
     drop(first);
     let replies = second.block_on(tests::soon("a replacement", call));
     assert_eq!(replies.expect("two replies").len(), 2);

@@ -1,4 +1,4 @@
-//! Connections by TLS, over TCP.
+//! TLS connections over TCP.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -27,7 +27,7 @@ use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::{Server, ServerTlsConfig};
 use tonic::{Code, Request, Status};
 
-/// A replica that is served by TLS, and what it saw of its clients.
+/// A TLS replica that records its clients' certificates.
 struct Replica {
     _cluster: Cluster,
     transport: Transport,
@@ -68,7 +68,7 @@ impl Replica {
         Manager::builder().transport(self.transport)
     }
 
-    /// A manager of the replica, by its name.
+    /// Returns a builder that addresses the replica by host name.
     fn manager(&self, credentials: Credentials) -> ManagerBuilder {
         let address = format!("localhost:{}", self.address.port());
         self.builder().address(address).tls(credentials)
@@ -84,7 +84,7 @@ async fn read(manager: &Manager) -> Result<(), Status> {
 }
 
 #[tokio::test]
-async fn a_node_is_known_by_a_certificate_for_the_host_in_its_address() {
+async fn certificate_must_match_the_host_in_the_address() {
     on_both(async |transport| {
         let authority = Authority::new();
         let tls = ServerTlsConfig::new().identity(authority.identity("localhost"));
@@ -117,7 +117,7 @@ async fn a_node_is_known_by_a_certificate_for_the_host_in_its_address() {
 }
 
 #[tokio::test]
-async fn a_node_with_a_certificate_of_an_unknown_authority_is_unavailable_and_left_alone() {
+async fn unknown_ca_is_unavailable_and_triggers_backoff() {
     on_both(async |transport| {
         let tls = ServerTlsConfig::new().identity(Authority::new().identity("localhost"));
         let replica = Replica::start(transport, tls).await;
@@ -154,7 +154,7 @@ async fn a_node_with_a_certificate_of_an_unknown_authority_is_unavailable_and_le
 }
 
 #[tokio::test]
-async fn a_node_that_asks_for_a_certificate_sees_that_of_its_client() {
+async fn server_receives_the_client_certificate() {
     on_both(async |transport| {
         let authority = Authority::new();
         let tls = ServerTlsConfig::new()
@@ -170,7 +170,7 @@ async fn a_node_that_asks_for_a_certificate_sees_that_of_its_client() {
 }
 
 #[tokio::test]
-async fn tls_is_spoken_over_the_connections_of_a_connector_as_well() {
+async fn tls_works_over_a_custom_connector() {
     on_both(async |transport| {
         let authority = Authority::new();
         let tls = ServerTlsConfig::new().identity(authority.identity("replica.test"));
@@ -211,7 +211,7 @@ async fn a_handshake_that_stalls_ends_at_the_connect_timeout() {
 }
 
 #[tokio::test]
-async fn managers_and_servers_refuse_credentials_that_lack_what_they_need() {
+async fn managers_and_servers_reject_incomplete_credentials() {
     let authority = Authority::new();
     let no_authorities = authority.presenting(&["replica.test"]).build();
     let no_authorities = no_authorities.expect("valid");
@@ -223,7 +223,7 @@ async fn managers_and_servers_refuse_credentials_that_lack_what_they_need() {
     assert_eq!(error.to_string(), expected);
 
     let no_certificate = authority.trusting().build().expect("valid");
-    let replica = PingerReplicaServer::new(Watchful {
+    let replica = PingerReplicaServer::new(CertificateChecker {
         expected: Vec::new(),
     });
     let server = gorums_runtime::Server::new(replica);
@@ -243,12 +243,12 @@ async fn managers_and_servers_refuse_credentials_that_lack_what_they_need() {
     }
 }
 
-/// Tells how many certificates each caller presented, and whether the first is the one that it should be.
-struct Watchful {
+/// Checks the caller's leaf certificate and replies with the length of its chain.
+struct CertificateChecker {
     expected: Vec<u8>,
 }
 
-impl PingerReplica for Watchful {
+impl PingerReplica for CertificateChecker {
     async fn ping(&self, ctx: &Context, _: Ping) -> Result<Pong, Status> {
         let presented = ctx.peer_certificates();
         let presented = presented.ok_or_else(|| Status::unauthenticated("no certificate"))?;
@@ -277,7 +277,7 @@ async fn a_handler_sees_the_certificate_that_its_caller_presents() {
         let certificate = known.certificate().expect("its own").der().to_vec();
         let replica = || {
             let expected = certificate.clone();
-            gorums_runtime::Server::new(PingerReplicaServer::new(Watchful { expected }))
+            gorums_runtime::Server::new(PingerReplicaServer::new(CertificateChecker { expected }))
         };
         let tls = authority
             .presenting(&["localhost"])
@@ -311,7 +311,7 @@ async fn a_handler_sees_the_certificate_that_its_caller_presents() {
 }
 
 #[tokio::test]
-async fn quorums_write_and_read_by_tls_from_servers_of_another_name() {
+async fn quorum_calls_work_with_a_server_name_override() {
     on_both(async |transport| {
         use register_2017::register_gorums::{RegisterConfiguration, RegisterReplicaServer};
 

@@ -1,4 +1,4 @@
-//! What a certificate says about its owner, and certificates that are made to do harm.
+//! Parsing of peer certificates, including malformed and hostile ones.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
@@ -24,11 +24,11 @@ use tonic::Status;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 use tonic::transport::{Certificate, Identity, ServerTlsConfig};
 
-/// Keeps the certificates of its caller, and checks that what tonic has for its own services is there, too.
+/// Records the caller's certificates and checks that tonic's connection info agrees.
 #[derive(Clone, Default)]
-struct Curious(Arc<Mutex<Vec<PeerCertificate>>>);
+struct CertificateRecorder(Arc<Mutex<Vec<PeerCertificate>>>);
 
-impl PingerReplica for Curious {
+impl PingerReplica for CertificateRecorder {
     async fn ping(&self, ctx: &Context, _: Ping) -> Result<Pong, Status> {
         let presented = ctx.peer_certificates().unwrap_or_default().to_vec();
         let info: Option<&TlsConnectInfo<TcpConnectInfo>> = ctx.extensions().get();
@@ -48,9 +48,9 @@ impl PingerReplica for Curious {
     }
 }
 
-/// What a replica at `address` sees of a client with `credentials`.
+/// Calls the replica with `credentials` and returns the certificates that it saw.
 async fn seen(
-    replica: &Curious,
+    replica: &CertificateRecorder,
     transport: Transport,
     address: SocketAddr,
     credentials: Credentials,
@@ -92,7 +92,7 @@ async fn serve_on_tonic(router: impl Into<Router>, authority: &Authority) -> Soc
 async fn a_handler_sees_the_names_and_the_validity_of_its_callers_certificate() {
     on_both(async |transport| {
         let authority = Authority::new();
-        let replica = Curious::default();
+        let replica = CertificateRecorder::default();
         let server = || PingerReplicaServer::new(replica.clone());
         let names = [
             "client.test",
@@ -126,9 +126,10 @@ async fn a_handler_sees_the_names_and_the_validity_of_its_callers_certificate() 
     .await;
 }
 
-/// Connects to `address` with a certificate of `authority` that has `names`, which this crate's clients would refuse to have.
-/// How many bytes the server sends before it closes the connection, or until it waits for the client.
-async fn greeting(address: SocketAddr, authority: &Authority, names: &[&str]) -> usize {
+/// Connects with a certificate for `names` and returns the size of the server's first response, or
+/// 0 if it closes the connection. Uses rustls directly, because the runtime's client would reject
+/// such a certificate itself.
+async fn first_response_len(address: SocketAddr, authority: &Authority, names: &[&str]) -> usize {
     let (certificate, key) = authority.issue_pem(names);
     let mut roots = RootCertStore::empty();
     let root = CertificateDer::from_pem_slice(authority.pem().as_bytes());
@@ -152,10 +153,14 @@ async fn a_client_whose_certificate_has_too_many_names_is_not_served() {
     let names: Vec<String> = (0..1025).map(|n| format!("{n}.test")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let authority = Authority::new();
-    let address = serve(PingerReplicaServer::new(Curious::default()), &authority).await;
-    assert_eq!(greeting(address, &authority, &names).await, 0);
-    // The settings of HTTP/2.
-    assert!(greeting(address, &authority, &names[..1024]).await > 0);
+    let address = serve(
+        PingerReplicaServer::new(CertificateRecorder::default()),
+        &authority,
+    )
+    .await;
+    assert_eq!(first_response_len(address, &authority, &names).await, 0);
+    // At the limit, the server responds with its SETTINGS frame.
+    assert!(first_response_len(address, &authority, &names[..1024]).await > 0);
 }
 
 #[test]
@@ -190,7 +195,7 @@ fn names_with_control_characters_do_not_break_lines() {
 }
 
 #[test]
-fn malformed_certificates_are_errors_and_no_panics() {
+fn malformed_certificates_fail_without_panicking() {
     let names = ["client.test", "10.0.0.7", "gorums://node/7"];
     let der = Authority::new().issue_der(&names);
     let expected = PeerCertificate::parse(&der).expect("valid");
@@ -214,9 +219,9 @@ fn malformed_certificates_are_errors_and_no_panics() {
 }
 
 #[tokio::test]
-async fn all_authorities_of_a_file_are_trusted_however_it_was_saved_and_joined() {
+async fn ca_bundles_tolerate_boms_line_endings_and_concatenation() {
     let (authority, other) = (Authority::new(), Authority::named("other"));
-    let replica = Curious::default();
+    let replica = CertificateRecorder::default();
     let address = serve(PingerReplicaServer::new(replica.clone()), &authority).await;
     let (own, others) = (authority.pem(), other.pem());
     let files = [
@@ -256,21 +261,21 @@ fn files_that_cannot_be_used_are_refused_with_the_cause() {
 }
 
 #[tokio::test]
-async fn a_server_whose_certificate_is_that_of_an_authority_is_refused_with_the_cause() {
+async fn ca_certificate_used_as_a_server_certificate_is_rejected() {
     let mut params = CertificateParams::new(["localhost".to_owned()]).expect("a name");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let key = KeyPair::generate().expect("a key");
     let own = params.self_signed(&key).expect("a certificate").pem();
     let credentials = Credentials::builder().certificate(&own, key.serialize_pem());
-    let server = Server::new(PingerReplicaServer::new(Curious::default()));
+    let server = Server::new(PingerReplicaServer::new(CertificateRecorder::default()));
     let server = server.tls(credentials.build().expect("valid"));
     let bound = server.expect("a certificate").bind("127.0.0.1:0").await;
     let bound = bound.expect("a free port");
     let address = bound.address();
     tokio::spawn(bound.serve());
     let client = Credentials::builder().authorities(&own).build();
-    let (nobody, client) = (Curious::default(), client.expect("valid"));
-    let seen = seen(&nobody, Transport::Grpc, address, client).await;
+    let (unused, client) = (CertificateRecorder::default(), client.expect("valid"));
+    let seen = seen(&unused, Transport::Grpc, address, client).await;
     let status = seen.expect_err("it is refused");
     assert!(status.message().contains("CA:TRUE"), "{status}");
 }

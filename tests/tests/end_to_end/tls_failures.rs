@@ -1,4 +1,4 @@
-//! What calls fail with, and what servers report, when TLS fails.
+//! The errors that clients get when TLS fails.
 
 use std::net::SocketAddr;
 
@@ -39,7 +39,7 @@ impl Served {
         }
     }
 
-    /// The same by a tonic server, with TLS as tonic has it.
+    /// Like `start`, but with tonic's own server and TLS.
     async fn start_on_tonic(transport: Transport, tls: ServerTlsConfig) -> Self {
         let cluster = Cluster::start(transport, []);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
@@ -55,13 +55,13 @@ impl Served {
         }
     }
 
-    /// Fails to connect, and to call over a connection that is made by the call, with the same error: that is returned.
+    /// Checks that eager and lazy connections fail with the same error, and returns it.
     async fn refuses(&self, credentials: Option<Credentials>) -> TlsError {
         refused(self.transport, self.address, credentials).await
     }
 }
 
-/// The error with which a manager of `address` fails to connect, in advance and by its first calls.
+/// Checks that eager and lazy connections to `address` fail with the same error, and returns it.
 async fn refused(
     transport: Transport,
     address: SocketAddr,
@@ -85,7 +85,7 @@ async fn refused(
     let manager = builder.connect_lazy().await.expect("an address");
     let register = RegisterConfiguration::new(manager.configuration());
     let node = register.node(NodeId::new(7)).expect("a node");
-    // The first call makes the connection, the second one fails while the back-off lasts.
+    // The first call tries to connect, and the second fails during the back-off.
     for _ in 0..2 {
         let failed = node
             .read_no_qc(ReadRequest {})
@@ -96,7 +96,7 @@ async fn refused(
     expected
 }
 
-/// The reason in an error, which names the node.
+/// Checks that the error names the node, and returns its TLS cause.
 fn why(error: &NodeError, address: &str) -> TlsError {
     assert_eq!(error.code(), Code::Unavailable, "{error}");
     let tls = error.tls().unwrap_or_else(|| panic!("{error:?}")).clone();
@@ -110,7 +110,7 @@ fn build(credentials: CredentialsBuilder) -> Option<Credentials> {
     Some(credentials.build().expect("valid"))
 }
 
-/// A server that requires certificates of `authority`, on this crate's `Server` and on tonic's.
+/// Starts a runtime server and a tonic server that both require client certificates.
 async fn requiring_certificates(transport: Transport, authority: &Authority) -> [Served; 2] {
     let own = authority.credentials(&["localhost"]);
     let (certificate, key) = authority.issue_pem(&["localhost"]);
@@ -124,7 +124,7 @@ async fn requiring_certificates(transport: Transport, authority: &Authority) -> 
 }
 
 #[tokio::test]
-async fn a_client_without_a_certificate_learns_that_the_node_requires_one() {
+async fn missing_client_certificate_is_diagnosed() {
     on_both(async |transport| {
         let authority = Authority::new();
         for replica in requiring_certificates(transport, &authority).await {
@@ -136,7 +136,7 @@ async fn a_client_without_a_certificate_learns_that_the_node_requires_one() {
 }
 
 #[tokio::test]
-async fn a_client_learns_why_the_node_does_not_accept_its_certificate() {
+async fn rejected_client_certificate_is_diagnosed() {
     on_both(async |transport| {
         let authority = Authority::new();
         let stranger = Authority::new().credentials_trusting(&["client"], &[&authority]);
@@ -163,7 +163,7 @@ async fn a_client_learns_why_the_node_does_not_accept_its_certificate() {
 }
 
 #[tokio::test]
-async fn a_client_without_tls_learns_that_the_node_requires_it() {
+async fn plaintext_client_of_a_tls_server_is_diagnosed() {
     on_both(async |transport| {
         let authority = Authority::new();
         let tls = ServerTlsConfig::new().identity(authority.identity("localhost"));
@@ -178,7 +178,7 @@ async fn a_client_without_tls_learns_that_the_node_requires_it() {
 }
 
 #[tokio::test]
-async fn a_client_with_tls_learns_that_the_node_answers_without() {
+async fn tls_client_of_a_plaintext_server_is_diagnosed() {
     on_both(async |transport| {
         let authority = Authority::new();
         let replica = Served::start(transport, None).await;
@@ -189,7 +189,7 @@ async fn a_client_with_tls_learns_that_the_node_answers_without() {
 }
 
 #[tokio::test]
-async fn a_client_with_tls_learns_that_another_protocol_is_spoken_at_the_nodes_address() {
+async fn server_with_another_protocol_is_diagnosed() {
     for answer in [
         &b"HTTP/1.1 400 Bad Request\r\n\r\n"[..],
         b"220 mail.example.com\r\n",
@@ -202,7 +202,7 @@ async fn a_client_with_tls_learns_that_another_protocol_is_spoken_at_the_nodes_a
                     let greeted = client.read(&mut [0; 1024]).await;
                     greeted.expect("a greeting");
                     client.write_all(answer).await.expect("it is taken");
-                    // Until the client has had enough.
+                    // Keep the connection open until the client closes it.
                     let _ = client.read_to_end(&mut Vec::new()).await;
                 });
             }
@@ -217,7 +217,7 @@ async fn a_client_with_tls_learns_that_another_protocol_is_spoken_at_the_nodes_a
 }
 
 #[tokio::test]
-async fn a_client_with_tls_learns_that_the_node_closes_the_connection_in_the_handshake() {
+async fn close_during_the_handshake_is_diagnosed() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_addr().expect("bound");
     tokio::spawn(async move {
@@ -236,7 +236,7 @@ async fn a_client_with_tls_learns_that_the_node_closes_the_connection_in_the_han
 }
 
 #[tokio::test]
-async fn a_client_learns_which_name_was_expected_and_which_ones_the_certificate_has() {
+async fn name_mismatch_lists_the_expected_and_actual_names() {
     on_both(async |transport| {
         let authority = Authority::new();
         let named = |names: &[&str]| build(authority.presenting(names));
@@ -269,7 +269,7 @@ async fn a_client_learns_which_name_was_expected_and_which_ones_the_certificate_
 }
 
 #[tokio::test]
-async fn a_client_learns_that_the_nodes_certificate_is_not_valid_now_or_of_an_unknown_authority() {
+async fn expired_future_and_untrusted_server_certificates_are_diagnosed() {
     on_both(async |transport| {
         let authority = Authority::new();
         for (years, expected) in [
@@ -297,7 +297,7 @@ async fn a_client_learns_that_the_nodes_certificate_is_not_valid_now_or_of_an_un
 }
 
 #[tokio::test]
-async fn a_host_that_no_certificate_can_be_for_needs_a_server_name() {
+async fn invalid_dns_name_requires_a_server_name() {
     on_both(async |transport| {
         let authority = Authority::new();
         let address = SocketAddr::from(([127, 0, 0, 1], 1));

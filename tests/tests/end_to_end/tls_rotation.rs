@@ -1,4 +1,4 @@
-//! Certificates that are replaced while managers and servers use them.
+//! Certificate rotation in running managers and servers.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, watch};
 use tonic::{Code, Status};
 
-/// Tells from which generation the certificate of the caller is. `ping_one` waits for the gate.
+/// Replies with the generation of the caller's certificate. `ping_one` waits for the gate.
 struct Generations {
     gate: &'static Semaphore,
 }
@@ -105,7 +105,7 @@ impl Client {
 }
 
 #[tokio::test]
-async fn certificates_of_both_ends_are_replaced_without_the_loss_of_a_call_and_the_old_ones_end() {
+async fn rotation_keeps_in_flight_calls_and_then_rejects_old_certificates() {
     on_both(async |transport| {
         let [old, new] = [Authority::named("old"), Authority::named("new")];
         let gate: &'static Semaphore = Box::leak(Box::new(Semaphore::new(0)));
@@ -125,7 +125,7 @@ async fn certificates_of_both_ends_are_replaced_without_the_loss_of_a_call_and_t
         };
         let client = Client::new(builder().tls(own.clone())).await;
 
-        // Calls that wait at the server while both ends get other credentials.
+        // These calls wait at the server while both ends rotate their credentials.
         let calls: Vec<_> = (0..100).map(|_| client.node()).collect();
         let calls = join_all(
             calls
@@ -174,7 +174,7 @@ async fn certificates_of_both_ends_are_replaced_without_the_loss_of_a_call_and_t
 }
 
 #[tokio::test]
-async fn no_call_is_lost_while_certificates_are_replaced_and_the_authority_with_them() {
+async fn ca_rotation_under_load_loses_no_calls() {
     on_both(async |transport| {
         let [old, new] = [Authority::named("old"), Authority::named("new")];
         let gate: &'static Semaphore = Box::leak(Box::new(Semaphore::new(1)));

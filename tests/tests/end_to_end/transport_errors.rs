@@ -1,4 +1,4 @@
-//! Nodes that end calls by HTTP/2 rather than by gRPC.
+//! Calls that end with an HTTP/2 error rather than a gRPC status.
 
 use std::time::Duration;
 
@@ -29,11 +29,11 @@ const REASONS: [Reason; 8] = [
 /// How a server ends each call.
 #[derive(Clone, Copy, Debug)]
 enum Ends {
-    /// By resetting it.
+    /// With RST_STREAM.
     Stream(Reason),
-    /// After the head of a response, by resetting it.
+    /// With RST_STREAM after the response headers.
     Response(Reason),
-    /// By ending the connection.
+    /// With GOAWAY.
     Connection(Reason),
 }
 
@@ -67,7 +67,7 @@ async fn manager(transport: Transport, ends: Ends) -> Manager {
         .backoff(Backoff::new(pause, pause))
         .connector(move |_| async move {
             let (client, server) = tokio::io::duplex(64 * 1024);
-            // The connection ends in one of these ways.
+            // Connection errors are expected here.
             tokio::spawn(async move { drop(serve(server, ends).await) });
             Ok(client)
         });
@@ -85,7 +85,7 @@ fn ways() -> impl Iterator<Item = Ends> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_http2_ends_is_unavailable_whatever_its_reason() {
+async fn every_http2_error_maps_to_unavailable() {
     on_both(async |transport| {
         for ends in ways() {
             let manager = manager(transport, ends).await;
@@ -99,7 +99,7 @@ async fn what_http2_ends_is_unavailable_whatever_its_reason() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_http2_ends_is_unavailable_to_tonics_own_client_on_a_nodes_channel() {
+async fn every_http2_error_maps_to_unavailable_on_a_node_channel() {
     for ends in ways() {
         let manager = manager(Transport::Grpc, ends).await;
         let node = manager.nodes().next().expect("a node");
@@ -119,7 +119,7 @@ async fn what_http2_ends_is_unavailable_to_tonics_own_client_on_a_nodes_channel(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_that_was_refused_is_known_not_to_be_handled() {
+async fn refused_stream_means_not_handled() {
     on_both(async |transport| {
         for ends in ways() {
             let manager = manager(transport, ends).await;
@@ -137,7 +137,7 @@ async fn a_request_that_was_refused_is_known_not_to_be_handled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_without_a_connection_is_known_not_to_be_handled() {
+async fn connection_failure_means_not_handled() {
     on_both(async |transport| {
         let builder = Manager::builder().transport(transport);
         let unreachable = builder.address("10.0.0.1:4000").connector(|_| async {
@@ -147,7 +147,7 @@ async fn a_request_without_a_connection_is_known_not_to_be_handled() {
         let register = RegisterConfiguration::new(manager.configuration()).with_spec(Count(1));
         let error = register.read(ReadRequest {}).await.expect_err("no node");
         assert!(!error.may_be_handled(), "{error}");
-        // The next call fails for the reason of the one before.
+        // During the back-off, the next call fails with the same error.
         let node = register.nodes().next().expect("a node");
         let error = node.read_no_qc(ReadRequest {}).await.expect_err("no node");
         assert!(!error.may_be_handled(), "{error}");
@@ -156,7 +156,7 @@ async fn a_request_without_a_connection_is_known_not_to_be_handled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_that_a_handler_began_may_be_handled() {
+async fn dispatched_request_may_be_handled() {
     on_both(async |transport| {
         for behaviour in [
             Behaviour::Fail(Status::unavailable("later")),

@@ -1,4 +1,4 @@
-//! Clients that do not read their replies, and clients with many replies to read.
+//! Server-side limits and stall detection for replies that clients do not read.
 
 use std::time::Duration;
 
@@ -48,8 +48,8 @@ fn sized(number: u64, size: usize) -> Request {
     }
 }
 
-/// A stream with these requests for replies of `size` bytes. Nothing reads the replies but the test. If `half_closed`,
-/// no further requests follow.
+/// Opens a raw node stream and requests replies of `size` bytes, which stay unread until the test
+/// reads them. If `half_closed`, the request stream then ends.
 async fn unread(
     channel: NodeChannel,
     requests: impl IntoIterator<Item = u64, IntoIter: Send + 'static>,
@@ -67,7 +67,7 @@ async fn unread(
     .await
 }
 
-/// The same for any method, whose requests are made of their numbers.
+/// Like [`unread`], for any method. `request` builds each request from its number.
 async fn unread_of<M: Message>(
     method: &'static str,
     channel: NodeChannel,
@@ -99,7 +99,7 @@ async fn unread_of<M: Message>(
     })
 }
 
-/// The unread replies of a stream, and its end.
+/// Reads the remaining replies and the final status of a stream.
 async fn read(replies: &mut Streaming<StreamMessage>) -> (Vec<StreamMessage>, Status) {
     let mut read = Vec::new();
     loop {
@@ -145,35 +145,35 @@ async fn numbered(server: &RunningServer) -> NumberedConfiguration<Count> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_further_handler_begins_while_a_client_has_much_to_read_and_it_loses_nothing() {
+async fn unread_replies_pause_dispatch_without_loss() {
     let mut cluster = Cluster::start(0);
     cluster.serve(1, StreamLimits::new().replies(16, 8 * MIB));
     let mut replies = unread(channel(&cluster).await, 1..=40, MIB, true)
         .await
         .expect("a stream");
     settle().await;
-    let begun = cluster.began_at(1).len();
-    assert!((8..20).contains(&begun), "{begun} handlers began");
+    let started = cluster.began_at(1).len();
+    assert!((8..20).contains(&started), "{started} handlers began");
     let (read, end) = soon("the end of the replies", read(&mut replies)).await;
     assert_eq!(read.len(), 40);
     assert_eq!(end.code(), Code::Ok);
 }
 
 #[tokio::test(start_paused = true)]
-async fn small_replies_that_nobody_reads_are_bounded_by_their_number() {
+async fn unread_small_replies_are_bounded_by_count() {
     let mut cluster = Cluster::start(0);
     cluster.serve(1, StreamLimits::new().replies(16, usize::MAX));
-    // They first fill the client's window of 2 MiB.
+    // The replies first fill the client's 2 MiB window.
     let _replies = unread(channel(&cluster).await, 1..=10_000, 1024, false)
         .await
         .expect("a stream");
     settle().await;
-    let begun = cluster.began_at(1).len();
-    assert!(begun < 3000, "{begun} handlers began");
+    let started = cluster.began_at(1).len();
+    assert!(started < 3000, "{started} handlers began");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_takes_no_replies_for_the_stall_timeout_loses_its_stream() {
+async fn stalled_stream_is_closed_after_the_stall_timeout() {
     let timeout = Duration::from_secs(7);
     for half_closed in [false, true] {
         let cluster = Cluster::start(0);
@@ -190,7 +190,7 @@ async fn a_client_that_takes_no_replies_for_the_stall_timeout_loses_its_stream()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_is_removed_and_reads_nothing_does_not_keep_its_replies() {
+async fn unread_replies_of_a_removed_member_are_freed() {
     let systems = members(Transport::NodeStream, 2).await;
     let [one, two] = [1, 2].map(NodeId::new);
     let node = register(&systems.system(two)).node(one).expect("a member");
@@ -230,7 +230,7 @@ async fn a_client_that_reads_slowly_keeps_its_stream() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_reads_nothing_but_has_nothing_to_read_keeps_its_stream() {
+async fn idle_stream_does_not_count_as_stalled() {
     let cluster = Cluster::start(1);
     let numbered = cluster.numbered(1).await;
     let node = numbered.nodes().next().expect("a node");
@@ -241,7 +241,7 @@ async fn a_client_that_reads_nothing_but_has_nothing_to_read_keeps_its_stream() 
 }
 
 #[tokio::test]
-async fn a_stream_counts_until_its_client_has_read_its_replies() {
+async fn stream_counts_towards_the_limit_until_its_replies_are_read() {
     let cluster = Cluster::start(0);
     let server = serve(&cluster, StreamLimits::new().streams_per_address(1)).await;
     let mut first = unread(connect(&server).await, 1..=8, MIB, true)
@@ -259,18 +259,18 @@ async fn a_stream_counts_until_its_client_has_read_its_replies() {
         8
     );
     let again = async { while unread(channel.clone(), [3], 1, true).await.is_err() {} };
-    soon("room for another stream", again).await;
+    soon("capacity for another stream", again).await;
 }
 
 #[tokio::test]
-async fn what_a_peer_has_not_read_on_all_its_streams_is_bounded() {
+async fn unread_replies_are_bounded_across_a_peers_streams() {
     let cluster = Cluster::start(0);
     let limits = StreamLimits::new()
         .replies(100, 10 * MIB)
         .peer_reply_bytes(12 * MIB)
         .streams_per_address(12);
     let server = serve(&cluster, limits).await;
-    // The second stream may use the room that is left, and the others have one reply each.
+    // The second stream can use the remaining budget, and the others get one reply each.
     let (mut streams, mut kept) = (Vec::new(), 0);
     for _ in 0..4 {
         let replies = unread(connect(&server).await, 1..=20, MIB, true).await;
@@ -284,12 +284,12 @@ async fn what_a_peer_has_not_read_on_all_its_streams_is_bounded() {
     assert_eq!(
         kept,
         4 * 20,
-        "those that had to wait came once there was room"
+        "delayed replies arrive once there is capacity"
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_for_which_a_peer_has_no_room_fails_its_call_only() {
+async fn reply_beyond_the_peer_budget_fails_only_its_call() {
     let cluster = Cluster::start(0);
     let limits = StreamLimits::new().peer_reply_bytes(4 * MIB);
     cluster.serve(1, limits);
@@ -307,7 +307,7 @@ async fn a_reply_for_which_a_peer_has_no_room_fails_its_call_only() {
 }
 
 #[tokio::test]
-async fn large_replies_get_through_one_or_several_at_once() {
+async fn large_replies_are_delivered_singly_and_concurrently() {
     let cluster = Cluster::start(0);
     let server = serve(&cluster, StreamLimits::new()).await;
     let numbered = numbered(&server).await;
@@ -333,12 +333,12 @@ async fn large_replies_get_through_one_or_several_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plain_grpc_response_that_its_client_does_not_take_is_dropped_after_the_stall_timeout() {
+async fn stalled_grpc_response_is_dropped_after_the_stall_timeout() {
     let timeout = Duration::from_secs(7);
     let cluster = Cluster::start(0);
     cluster.serve(1, StreamLimits::new().stall_timeout(timeout));
     let mut client = NumberedClient::new(channel(&cluster).await);
-    // One large reply, because many small ones in the window would be too many frames for the client's HTTP/2.
+    // Use one large reply, because many small unread frames would exceed h2's limit at the client.
     let streamed = sized(ONE_LARGE_REPLY, 2 * MIB);
     let replies = client.watch(streamed).await.expect("a response");
     let mut replies = replies.into_inner();
@@ -362,7 +362,7 @@ async fn a_plain_grpc_response_that_its_client_does_not_take_is_dropped_after_th
 }
 
 #[tokio::test]
-async fn what_a_peer_has_not_read_of_plain_grpc_responses_is_bounded() {
+async fn unread_grpc_responses_are_bounded_per_peer() {
     let cluster = Cluster::start(0);
     let limits = StreamLimits::new().peer_reply_bytes(10 * MIB);
     let server = serve(&cluster, limits).await;
@@ -398,9 +398,9 @@ async fn what_a_peer_has_not_read_of_plain_grpc_responses_is_bounded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn short_replies_on_a_node_stream_that_nobody_reads_are_noticed_as_a_long_one_is() {
+async fn node_stream_stall_is_detected_for_any_reply_size() {
     let timeout = Duration::from_secs(7);
-    // The last ones are sent together.
+    // The replies of the last case are sent as one batch.
     for (replies, size) in [(1, 20_000), (1, 200_000), (30, 1000)] {
         let cluster = Cluster::start(0);
         cluster.serve(1, StreamLimits::new().stall_timeout(timeout));
@@ -418,7 +418,7 @@ async fn short_replies_on_a_node_stream_that_nobody_reads_are_noticed_as_a_long_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_short_reply_that_nobody_reads_is_noticed_as_a_long_one_is() {
+async fn grpc_stall_is_detected_for_any_reply_size() {
     let timeout = Duration::from_secs(7);
     for size in [20_000, 200_000] {
         let cluster = Cluster::start(0);

@@ -1,4 +1,4 @@
-//! Streams of requests, and the ways in which their clients can leave them unfinished.
+//! Request streams. A handler must never mistake an interrupted upload for a complete one.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ enum Shape {
 
 const SHAPES: [Shape; 2] = [Shape::ClientStreaming, Shape::Bidirectional];
 
-/// A replica, and a client that has sent it two chunks of more.
+/// An upload that has sent two chunks and is still open.
 struct Unfinished {
     network: Network,
     manager: Manager,
@@ -63,25 +63,25 @@ impl Unfinished {
                 }
             }
         });
-        let mut begun = Self {
+        let mut started = Self {
             network,
             manager,
             call,
             events,
         };
-        assert_eq!(begun.events.next().await, "one");
-        assert_eq!(begun.events.next().await, "two");
-        begun
+        assert_eq!(started.events.next().await, "one");
+        assert_eq!(started.events.next().await, "two");
+        started
     }
 
-    /// What the handler gets in place of a third chunk.
+    /// Returns the handler's result from reading a third chunk.
     async fn end(&mut self) -> String {
         self.events.awaited("the end of the requests").await
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upload_whose_client_gives_up_is_not_a_whole_one() {
+async fn client_cancellation_and_timeout_cancel_the_upload() {
     for shape in SHAPES {
         let mut dropped = Unfinished::begin(shape, None, None).await;
         dropped.call.abort();
@@ -93,7 +93,7 @@ async fn an_upload_whose_client_gives_up_is_not_a_whole_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upload_whose_connection_is_lost_is_not_a_whole_one() {
+async fn connection_loss_cancels_the_upload() {
     for shape in SHAPES {
         let mut cut = Unfinished::begin(shape, None, None).await;
         cut.network.cut(1);
@@ -106,7 +106,7 @@ async fn an_upload_whose_connection_is_lost_is_not_a_whole_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upload_that_takes_longer_than_the_replica_allows_ends_for_its_handler_too() {
+async fn server_timeout_cancels_the_upload() {
     for shape in SHAPES {
         let mut late = Unfinished::begin(shape, None, Some(SECOND)).await;
         assert_eq!(late.end().await, "Cancelled", "{shape:?}");
@@ -119,7 +119,7 @@ async fn an_upload_that_takes_longer_than_the_replica_allows_ends_for_its_handle
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_that_takes_longer_than_the_replica_allows_does_not_hold_its_client_up() {
+async fn server_timeout_releases_the_client_while_the_handler_is_blocked() {
     for shape in SHAPES {
         let (replica, mut events) = Replica::new();
         let network = Network::new(Transport::Grpc);
@@ -153,7 +153,7 @@ async fn a_handler_that_takes_longer_than_the_replica_allows_does_not_hold_its_c
 }
 
 #[tokio::test]
-async fn an_upload_that_outlasts_the_grace_of_a_shutdown_is_not_a_whole_one() {
+async fn end_of_the_grace_period_cancels_the_upload() {
     let (replica, mut events) = Replica::new();
     let server = Server::new(TransferReplicaServer::new(replica)).grace(Duration::ZERO);
     let server = server.bind("127.0.0.1:0").await.expect("a free port");
@@ -175,9 +175,9 @@ async fn an_upload_that_outlasts_the_grace_of_a_shutdown_is_not_a_whole_one() {
     call.await.expect("no panic").expect_err("it was cut off");
 }
 
-/// Some proxies tell a server so that their client is gone.
+/// Some proxies signal a client disconnect with RST_STREAM(NO_ERROR).
 #[tokio::test(start_paused = true)]
-async fn an_upload_that_is_reset_without_an_error_is_not_a_whole_one() {
+async fn reset_with_no_error_cancels_the_upload() {
     for path in ["Upload", "Exchange"] {
         let (replica, mut events) = Replica::new();
         let network = Network::new(Transport::Grpc);
@@ -234,12 +234,13 @@ async fn an_upload_takes_options_and_fails_as_other_calls_do() {
     .await;
 }
 
-/// Each is a frame of HTTP/2 of its own, because the next is not ready when it is sent.
+/// Each chunk gets its own DATA frame, because the next one is not ready yet.
 #[tokio::test]
-async fn small_chunks_that_handlers_leave_unread_cost_nobody_the_connection() {
+async fn unread_small_chunks_do_not_close_the_connection() {
     const UPLOADS: usize = 4;
     const CHUNKS: u64 = 15_000;
-    // The second time, they are behind one that is not small; then behind more than is read ahead at once.
+    // Also queue the small chunks behind a large one, and behind one that exceeds the read-ahead
+    // limit.
     for large in [0, 20_000, 3_000_000] {
         let fixture = Fixture::start(Transport::Grpc).await;
         let begin = |_| {

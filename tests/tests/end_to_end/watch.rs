@@ -1,4 +1,4 @@
-//! Configurations that follow the state of their nodes.
+//! `Configuration::watch`, which periodically derives a configuration.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -35,7 +35,7 @@ fn first(
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_configuration_is_there_at_once_and_the_next_at_the_tick_that_shows_a_change() {
+async fn watch_yields_immediately_and_then_only_on_changes() {
     on_both(async |transport| {
         let manager = manager(&Cluster::answering(transport, 3), 3).await;
         let wanted = Arc::new(AtomicUsize::new(1));
@@ -56,13 +56,13 @@ async fn the_first_configuration_is_there_at_once_and_the_next_at_the_tick_that_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_of_order_is_a_change() {
+async fn reordering_counts_as_a_change() {
     on_both(async |transport| {
         let manager = manager(&Cluster::answering(transport, 2), 2).await;
         let all = manager.configuration();
         let mut watch = all.watch(INTERVAL, |all| Ok(all.sorted_by_latency()));
         assert_eq!(ids(watch.next().await), [1, 2]);
-        // The other is not measured.
+        // Node 1 stays unmeasured, so it sorts last.
         let second = RegisterNode::new(manager.node(Network::id(2)).expect("a node"));
         second.read_no_qc(ReadRequest {}).await.expect("a reply");
         assert_eq!(ids(watch.next().await), [2, 1]);
@@ -71,7 +71,7 @@ async fn a_change_of_order_is_a_change() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reader_that_was_away_gets_the_latest_and_nothing_in_between() {
+async fn slow_reader_gets_only_the_latest_configuration() {
     on_both(async |transport| {
         let manager = manager(&Cluster::answering(transport, 3), 3).await;
         let wanted = Arc::new(AtomicUsize::new(1));
@@ -88,7 +88,7 @@ async fn a_reader_that_was_away_gets_the_latest_and_nothing_in_between() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_configuration_that_cannot_be_derived_is_told_of_once() {
+async fn derivation_error_is_reported_once() {
     on_both(async |transport| {
         let manager = manager(&Cluster::answering(transport, 1), 1).await;
         let wanted = Arc::new(AtomicUsize::new(0));
@@ -107,7 +107,7 @@ async fn a_configuration_that_cannot_be_derived_is_told_of_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_nodes_of_a_manager_can_be_followed_and_a_node_that_is_added_again_is_another() {
+async fn removed_and_readded_nodes_count_as_changes() {
     on_both(async |transport| {
         let manager = manager(&Cluster::answering(transport, 2), 2).await;
         let pool = manager.clone();

@@ -1,4 +1,4 @@
-//! Functions around each call that a client makes.
+//! Client interceptors.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -19,40 +19,40 @@ use tonic::{Code, Status};
 
 type Seen = Arc<Mutex<Vec<String>>>;
 
-/// Notes what it sees of calls.
+/// An interceptor that records the events of each call.
 #[derive(Clone)]
-struct Noting {
+struct Recording {
     name: &'static str,
     seen: Seen,
 }
 
-impl ClientInterceptor for Noting {
+impl ClientInterceptor for Recording {
     fn start(&self, call: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
         let number = call.request_as::<Request>().map(|request| request.number);
         let (method, nodes) = (call.method().name(), call.nodes().len());
         let is_of_many = call.configuration_id().is_some();
         let seen = format!("{method} {number:?} to {nodes}, {is_of_many}");
-        self.note(seen);
+        self.record(seen);
         Ok(Some(Box::new(self.clone())))
     }
 }
 
-impl Noting {
-    fn note(&self, what: String) {
+impl Recording {
+    fn record(&self, what: String) {
         let what = format!("{}: {what}", self.name);
         self.seen.lock().expect("no panic").push(what);
     }
 }
 
-impl CallWatch for Noting {
+impl CallWatch for Recording {
     fn node(&mut self, outcome: &mut NodeOutcome<'_>) {
         let reply = outcome.reply_as::<Reply>().map(|reply| reply.number);
         let error = outcome.error().map(Status::code);
-        self.note(format!("{:?} {error:?}", reply));
+        self.record(format!("{:?} {error:?}", reply));
     }
 
     fn end(&mut self, outcome: CallOutcome, _: Duration) {
-        self.note(outcome.to_string());
+        self.record(outcome.to_string());
     }
 }
 
@@ -60,7 +60,8 @@ fn take(seen: &Seen) -> Vec<String> {
     std::mem::take(&mut seen.lock().expect("no panic"))
 }
 
-/// The service on `replicas` replicas, all of which decide, with `interceptor` around the calls of the manager.
+/// Starts `replicas` replicas and returns a stub that waits for all of them. `interceptor` is
+/// installed on the manager.
 async fn numbered(
     transport: Transport,
     replicas: u8,
@@ -75,14 +76,14 @@ async fn numbered(
 }
 
 #[tokio::test]
-async fn each_type_of_call_is_seen_from_its_start_to_its_end() {
+async fn every_call_type_is_observed_from_start_to_end() {
     on_both(async |transport| {
         let seen = Seen::default();
-        let noting = Noting {
+        let recording = Recording {
             name: "m",
             seen: seen.clone(),
         };
-        let (_cluster, numbered) = numbered(transport, 2, noting).await;
+        let (_cluster, numbered) = numbered(transport, 2, recording).await;
         numbered.quorum(request(1)).await.expect("two replies");
         let replies = ["m: Some(1) None", "m: Some(1) None"];
         let around = |first: &str, middle: &[&str], last: &str| {
@@ -159,14 +160,14 @@ async fn each_type_of_call_is_seen_from_its_start_to_its_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn failures_and_ends_without_a_decision_are_seen() {
+async fn failed_and_undecided_calls_are_observed() {
     on_both(async |transport| {
         let seen = Seen::default();
-        let noting = Noting {
+        let recording = Recording {
             name: "m",
             seen: seen.clone(),
         };
-        let (cluster, numbered) = numbered(transport, 2, noting).await;
+        let (cluster, numbered) = numbered(transport, 2, recording).await;
         let waiting = wish(1, Wish::Wait);
         let late = numbered.quorum(waiting).timeout(Duration::from_secs(1));
         let error = late.await.expect_err("they wait");
@@ -199,16 +200,16 @@ async fn failures_and_ends_without_a_decision_are_seen() {
 }
 
 #[tokio::test]
-async fn those_of_the_manager_are_around_those_of_a_configuration() {
+async fn manager_interceptors_wrap_configuration_interceptors() {
     let seen = Seen::default();
-    let noting = |name| Noting {
+    let recording = |name| Recording {
         name,
         seen: seen.clone(),
     };
-    let (_cluster, numbered) = numbered(Transport::NodeStream, 1, noting("manager")).await;
+    let (_cluster, numbered) = numbered(Transport::NodeStream, 1, recording("manager")).await;
     let options = CallOptions::new()
-        .intercept(noting("outer"))
-        .intercept(noting("inner"));
+        .intercept(recording("outer"))
+        .intercept(recording("inner"));
     numbered
         .with_options(options)
         .quorum(request(1))
@@ -239,7 +240,7 @@ impl ClientInterceptor for Mapping {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_is_changed_or_refused_before_anything_is_sent() {
+async fn requests_can_be_modified_or_rejected_before_sending() {
     on_both(async |transport| {
         let (mut cluster, numbered) = numbered(transport, 2, Mapping).await;
         let reply = numbered.quorum(request(4)).await.expect("two replies");
@@ -279,7 +280,7 @@ async fn a_request_is_changed_or_refused_before_anything_is_sent() {
     .await;
 }
 
-/// Rejects the replies of one node, and adds to those of the others.
+/// Rejects the replies of one node and adds 100 to all others.
 struct Filter(NodeId);
 
 impl ClientInterceptor for Filter {
@@ -332,7 +333,7 @@ async fn a_reply_is_changed_or_rejected_before_the_quorum_function_sees_it() {
     .await;
 }
 
-/// Panics when it sees something.
+/// An interceptor that panics in the given hook.
 #[derive(Clone, Copy, PartialEq)]
 enum Panicking {
     Start,

@@ -1,4 +1,4 @@
-//! Functions around each call.
+//! Client and server interceptors.
 
 mod client;
 mod server;

@@ -1,4 +1,4 @@
-//! Functions around each call that a server handles.
+//! Server interceptors.
 
 use std::sync::{Arc, Mutex};
 
@@ -19,12 +19,12 @@ use tests::{on_both, soon};
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
-/// What interceptors have seen, in order.
+/// The events recorded by interceptors, in order.
 #[derive(Clone, Default)]
 struct Seen(Arc<Mutex<Vec<String>>>);
 
 impl Seen {
-    fn note(&self, what: impl Into<String>) {
+    fn record(&self, what: impl Into<String>) {
         self.0.lock().expect("no panic").push(what.into());
     }
 
@@ -33,19 +33,19 @@ impl Seen {
     }
 }
 
-/// Notes calls, and how they end.
-struct Noting {
+/// An interceptor that records each call and its result.
+struct Recording {
     name: &'static str,
     seen: Seen,
 }
 
-impl ServerInterceptor for Noting {
+impl ServerInterceptor for Recording {
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         let number = call.request_as::<Request>().map(|request| request.number);
         let (name, method) = (self.name, call.name().to_owned());
-        self.seen.note(format!("{name} in {method} {number:?}"));
+        self.seen.record(format!("{name} in {method} {number:?}"));
         let outcome = next.run(call).await;
-        self.seen.note(match &outcome {
+        self.seen.record(match &outcome {
             Ok(reply) => {
                 let number = reply.downcast_ref::<Reply>().map(|reply| reply.number);
                 format!("{name} out {number:?}")
@@ -56,18 +56,18 @@ impl ServerInterceptor for Noting {
     }
 }
 
-/// A cluster of one replica with two noting interceptors, `a` around `b`, and its service.
-async fn noted(transport: Transport) -> (Cluster, NumberedConfiguration<Count>, Seen) {
+/// Starts one replica with two recording interceptors, where `a` wraps `b`.
+async fn recorded(transport: Transport) -> (Cluster, NumberedConfiguration<Count>, Seen) {
     let seen = Seen::default();
     let cluster = Cluster::start_on(transport, 0);
-    let noting = |name| Noting {
+    let recording = |name| Recording {
         name,
         seen: seen.clone(),
     };
     let router = cluster
         .router(1)
-        .intercept(noting("a"))
-        .intercept(noting("b"));
+        .intercept(recording("a"))
+        .intercept(recording("b"));
     cluster.network.serve(1, router);
     let numbered = cluster.numbered(1).await;
     (cluster, numbered, seen)
@@ -83,9 +83,9 @@ fn node(numbered: &NumberedConfiguration<Count>) -> Node {
 }
 
 #[tokio::test]
-async fn interceptors_are_around_each_other_and_the_handler_of_each_type_of_call() {
+async fn interceptors_nest_around_handlers_of_every_call_type() {
     on_both(async |transport| {
-        let (mut cluster, numbered, seen) = noted(transport).await;
+        let (mut cluster, numbered, seen) = recorded(transport).await;
         let around = |method: &str, number: u64, reply: &str| {
             [
                 format!("a in numbered.Numbered/{method} Some({number})"),
@@ -158,9 +158,9 @@ impl Method for Garbled {
 }
 
 #[tokio::test]
-async fn the_refusals_of_unknown_methods_and_of_requests_that_do_not_decode_are_seen() {
+async fn unknown_methods_and_undecodable_requests_are_intercepted() {
     on_both(async |transport| {
-        let (_cluster, numbered, seen) = noted(transport).await;
+        let (_cluster, numbered, seen) = recorded(transport).await;
         let caller = NodeCaller::new(node(&numbered));
         let error = NodeCall::<Nope>::new(&caller, request(1)).await;
         let error = error.expect_err("no such method");
@@ -188,17 +188,17 @@ async fn the_refusals_of_unknown_methods_and_of_requests_that_do_not_decode_are_
 }
 
 #[tokio::test]
-async fn calls_of_a_process_to_itself_and_of_servers_to_their_clients_are_seen() {
+async fn local_and_reverse_calls_are_intercepted() {
     on_both(async |transport| {
         let seen = Seen::default();
-        let noted = seen.clone();
+        let recorded = seen.clone();
         let systems = testing::systems_with(
             2,
             move |_, builder| builder.manager(|manager| manager.transport(transport)),
             move |system| {
                 let router = Router::from(Member::server(system));
-                let seen = noted.clone();
-                router.intercept(Noting { name: "a", seen })
+                let seen = recorded.clone();
+                router.intercept(Recording { name: "a", seen })
             },
         );
         let systems = systems.await.expect("they start");
@@ -218,11 +218,11 @@ async fn calls_of_a_process_to_itself_and_of_servers_to_their_clients_are_seen()
     cluster
         .network
         .serve(9, cluster.router(9).clients(clients.clone()));
-    let noting = Noting {
+    let recording = Recording {
         name: "client",
         seen: seen.clone(),
     };
-    let served = cluster.router(1).intercept(noting);
+    let served = cluster.router(1).intercept(recording);
     let address = Network::address(9);
     let network = cluster.network.clone();
     let manager = Manager::builder()
@@ -286,7 +286,7 @@ impl ServerInterceptor for Doubling {
 }
 
 #[tokio::test]
-async fn an_interceptor_changes_metadata_and_replies_answers_refuses_and_may_panic() {
+async fn interceptor_can_modify_reply_reject_or_panic() {
     on_both(async |transport| {
         let network = Network::new(transport);
         let service = PingerReplicaServer::new(Echo);
@@ -349,7 +349,7 @@ impl ServerInterceptor for Odd {
 }
 
 #[tokio::test]
-async fn a_handler_gets_the_changed_request_and_none_that_is_refused() {
+async fn handler_receives_modified_requests_but_not_rejected_ones() {
     on_both(async |transport| {
         let mut cluster = Cluster::start_on(transport, 0);
         cluster.network.serve(1, cluster.router(1).intercept(Odd));
@@ -357,7 +357,7 @@ async fn a_handler_gets_the_changed_request_and_none_that_is_refused() {
         let node = numbered.nodes().next().expect("a node");
         let error = node.call(request(2)).await.expect_err("it is even");
         assert_eq!(error.code(), Code::PermissionDenied);
-        // The refusal of a one-way call may come after it was sent.
+        // A one-way call may complete before its rejection arrives.
         let _ = node.unicast(request(4)).await;
         let refused = async {
             while node
@@ -377,7 +377,7 @@ async fn a_handler_gets_the_changed_request_and_none_that_is_refused() {
     .await;
 }
 
-/// Waits for the next of a number of permits, in the turn of its call.
+/// Waits for a gate to open while holding the dispatch slot.
 struct Gate(tests::replica::Gate);
 
 impl ServerInterceptor for Gate {
@@ -388,7 +388,7 @@ impl ServerInterceptor for Gate {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_interceptor_that_waits_keeps_the_order_of_a_stream() {
+async fn waiting_interceptor_preserves_stream_order() {
     let mut cluster = Cluster::start(0);
     let gate = tests::replica::Gate::closed();
     cluster

@@ -1,4 +1,4 @@
-//! The interceptors that ship with the crate.
+//! The built-in interceptors.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 
 #[tokio::test]
-async fn only_allowed_peers_call_the_methods_that_are_guarded() {
+async fn only_allowed_peers_can_call_restricted_methods() {
     on_both(async |transport| {
         let systems = testing::systems_with(
             3,
@@ -52,7 +52,7 @@ async fn only_allowed_peers_call_the_methods_that_are_guarded() {
     .await;
 }
 
-/// Calls every node by a method that is not guarded.
+/// Calls an unrestricted method on every node.
 trait ReadAll {
     async fn read_no_qc_all(&self);
 }
@@ -66,7 +66,7 @@ impl ReadAll for RegisterConfiguration<Count> {
 }
 
 #[tokio::test]
-async fn a_client_is_no_member_and_told_so() {
+async fn non_member_client_gets_permission_denied() {
     let system = System::builder(1, [(1, "127.0.0.1:1")]);
     let system = system.listen("127.0.0.1:0").bind().await;
     let system = system.expect("a free port");
@@ -80,10 +80,7 @@ async fn a_client_is_no_member_and_told_so() {
     let error = node.read_no_qc(ReadRequest {}).await.expect_err("a client");
     assert_eq!(error.code(), Code::PermissionDenied);
     let text = error.status().message();
-    assert!(
-        text.contains("a non-member client may not call"),
-        "{text}"
-    );
+    assert!(text.contains("a non-member client may not call"), "{text}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -120,7 +117,7 @@ async fn faults_delay_and_fail_calls_until_they_are_healed() {
 }
 
 #[tokio::test]
-async fn faults_of_a_client_keep_calls_from_being_sent() {
+async fn client_faults_fail_calls_before_sending() {
     let faults = Faults::with_seed(7);
     let mut cluster = Cluster::start(1);
     let manager = cluster.network.manager(1).intercept(faults.clone());

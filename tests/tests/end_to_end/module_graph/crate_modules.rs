@@ -10,7 +10,7 @@ use super::references::references;
 /// A path from the crate's root.
 pub(super) type ModulePath = Vec<String>;
 
-/// The modules of a crate, as its source declares them. What is only for its tests or its guide is left out.
+/// The module tree of a crate, excluding tests and the guide.
 #[derive(Default)]
 pub(crate) struct CrateModules {
     modules: BTreeMap<ModulePath, Module>,
@@ -19,18 +19,18 @@ pub(crate) struct CrateModules {
 #[derive(Default)]
 struct Module {
     file: String,
-    /// The items that are defined here, modules left out.
+    /// The items defined in this module, excluding submodules.
     items: BTreeSet<String>,
-    /// What `use` brings in, by the name that it has here.
+    /// The imports, by local name.
     imports: BTreeMap<String, Import>,
-    /// The paths that are written here outside of `use`, as they are written.
+    /// The unresolved paths that appear outside `use` declarations.
     paths: Vec<Vec<String>>,
 }
 
 struct Import {
-    /// As it is written.
+    /// The unresolved path.
     path: Vec<String>,
-    /// Whether it only gives a name to others (`pub use`), which is a use only if the module uses it, too.
+    /// Whether this is a `pub use`, which only counts as a dependency if the module also uses it.
     is_reexport: bool,
 }
 
@@ -42,7 +42,7 @@ impl CrateModules {
         modules
     }
 
-    /// Which names each file takes from each other file.
+    /// Returns the names that each file uses from each other file.
     pub(crate) fn edges(&self) -> Edges {
         let mut edges = Edges::new();
         for (at, module) in &self.modules {
@@ -131,7 +131,8 @@ impl CrateModules {
         self.read_file(source, &file, path);
     }
 
-    /// `path` as written in the module `at`, from the crate's root; `None` for what is not the crate's.
+    /// Resolves `path` in the module `at` to a crate-relative path. Returns `None` for external
+    /// paths.
     fn absolute(&self, at: &ModulePath, path: &[String]) -> Option<ModulePath> {
         if let Some(path) = relative_to(at, path) {
             return Some(path);
@@ -143,7 +144,7 @@ impl CrateModules {
             child
         } else {
             let imported = &self.modules[at].imports.get(first)?.path;
-            // A crate, or a name that is imported from it, has its own name.
+            // An import that starts with its own name refers to an external crate.
             if imported.first() == Some(first) {
                 return None;
             }
@@ -152,7 +153,7 @@ impl CrateModules {
         Some(start.into_iter().chain(rest.iter().cloned()).collect())
     }
 
-    /// The file that defines what `path` names, and the name.
+    /// Returns the file and name of the item that `path` refers to.
     fn definition(&self, path: &[String], depth: usize) -> Option<(String, String)> {
         assert!(depth < 16, "{path:?} is imported in circles");
         let mut at = ModulePath::new();
@@ -183,7 +184,7 @@ impl CrateModules {
     }
 }
 
-/// `path`, if it begins with `crate`, `self` or `super`, from the crate's root.
+/// Resolves a path that starts with `crate`, `self` or `super`.
 fn relative_to(at: &ModulePath, path: &[String]) -> Option<ModulePath> {
     let (first, mut rest) = path.split_first()?;
     let mut start = match first.as_str() {
@@ -199,7 +200,7 @@ fn relative_to(at: &ModulePath, path: &[String]) -> Option<ModulePath> {
     Some(start.into_iter().chain(rest.iter().cloned()).collect())
 }
 
-/// The names that a `use` brings in, with the paths that they stand for.
+/// Flattens a `use` tree into pairs of local name and path.
 pub(crate) fn flatten(tree: &UseTree, mut path: Vec<String>) -> Vec<(String, Vec<String>)> {
     match tree {
         UseTree::Path(tree) => {
@@ -235,7 +236,7 @@ pub(crate) fn flatten(tree: &UseTree, mut path: Vec<String>) -> Vec<(String, Vec
     }
 }
 
-/// The guide uses the crate as others do.
+/// The guide is excluded because it only uses the public API.
 fn is_for_tests_or_the_guide(attributes: &[Attribute]) -> bool {
     attributes.iter().any(|attribute| {
         let condition = match &attribute.meta {
@@ -269,7 +270,7 @@ fn defined_name(item: &Item) -> Option<String> {
         Item::Enum(item) => &item.ident,
         Item::Fn(item) => &item.sig.ident,
         Item::Macro(item) => {
-            // What pin-project's macro defines is inside of it.
+            // `pin_project!` defines its type inside the macro invocation.
             let tokens: Vec<String> = item
                 .mac
                 .tokens

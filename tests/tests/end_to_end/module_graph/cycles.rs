@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The sets of nodes that reach each other over `edges`. Those of a single node are left out.
+/// Returns the strongly connected components that have more than one node.
 pub(super) fn cycles<'a>(
     edges: impl Iterator<Item = (&'a str, &'a str)>,
 ) -> Vec<BTreeSet<&'a str>> {
@@ -31,7 +31,7 @@ pub(super) fn cycles<'a>(
     cycles
 }
 
-/// What is reached from `start` in one step or more.
+/// Returns the nodes reachable from `start` in one or more steps.
 fn reach<'a>(
     start: &'a str,
     successors: &BTreeMap<&'a str, BTreeSet<&'a str>>,
@@ -49,7 +49,7 @@ fn reach<'a>(
 }
 
 #[test]
-fn a_cycle_has_the_nodes_that_reach_each_other_and_no_others() {
+fn cycle_contains_only_mutually_reachable_nodes() {
     let edges = [
         ("a", "b"),
         ("b", "c"),
@@ -62,6 +62,6 @@ fn a_cycle_has_the_nodes_that_reach_each_other_and_no_others() {
 }
 
 #[test]
-fn what_uses_itself_is_no_cycle() {
+fn self_edge_is_not_a_cycle() {
     assert!(cycles([("a", "a"), ("a", "b")].into_iter()).is_empty());
 }

@@ -2,14 +2,14 @@ use proc_macro2::{TokenStream, TokenTree};
 use quote::ToTokens;
 use syn::Item;
 
-/// The paths that are written in `item`, as they are written: of a `use` in a function, of types, and inside of macros.
+/// Returns all unresolved paths in `item`, including those in local imports, types and macros.
 ///
-/// Names that stand alone are paths of one name.
+/// A lone identifier counts as a path with one segment.
 pub(super) fn references(item: &Item) -> Vec<Vec<String>> {
     paths(item.to_token_stream())
 }
 
-/// The paths that are written in the tokens.
+/// Returns all paths in `tokens`.
 pub(crate) fn paths(tokens: TokenStream) -> Vec<Vec<String>> {
     let mut found = Vec::new();
     collect(tokens, &mut found);

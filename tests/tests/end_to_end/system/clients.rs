@@ -43,7 +43,7 @@ async fn members_are_not_among_the_clients_whatever_their_ids() {
 }
 
 #[tokio::test]
-async fn a_system_that_stops_lets_go_of_its_clients() {
+async fn stopping_a_system_disconnects_its_clients() {
     let system = System::builder(1, [(1, "127.0.0.1:1")]).listen("127.0.0.1:0");
     let system = system.bind().await.expect("a free port");
     let running = system.serve(Member::server(&system)).expect("it serves");

@@ -1,4 +1,4 @@
-//! Who is calling, and who answers.
+//! Node id and cluster name checks between members and clients.
 
 use std::time::Duration;
 
@@ -23,11 +23,11 @@ fn address(system: &System) -> String {
     system.address().expect("it listens").to_string()
 }
 
-/// An address where nobody listens.
+/// An address with no listener.
 const NOWHERE: &str = "127.0.0.1:1";
 
 #[tokio::test]
-async fn a_plain_client_is_no_member_and_may_check_ids() {
+async fn plain_client_is_not_a_member_but_can_verify_node_ids() {
     on_both(async |transport| {
         let (system, _running) = serve(System::builder(1, [(1, NOWHERE)])).await;
         let client = async |id| {
@@ -56,7 +56,7 @@ async fn a_plain_client_is_no_member_and_may_check_ids() {
 }
 
 #[tokio::test]
-async fn a_member_calls_as_itself_through_a_tonic_client_and_checks_who_answers() {
+async fn tonic_client_on_a_node_channel_sends_and_verifies_ids() {
     on_both(async |transport| {
         let (second, _running) =
             serve(System::builder(2, [(1, "127.0.0.1:2"), (2, NOWHERE)])).await;
@@ -83,7 +83,7 @@ async fn a_member_calls_as_itself_through_a_tonic_client_and_checks_who_answers(
 }
 
 #[tokio::test]
-async fn a_member_at_a_reused_address_is_refused_with_both_ids() {
+async fn wrong_member_at_an_address_is_rejected_with_both_ids() {
     on_both(async |transport| {
         let (third, _running) = serve(System::builder(3, [(3, NOWHERE)])).await;
         let members = [(1, NOWHERE.to_string()), (2, address(&third))];
@@ -136,7 +136,7 @@ async fn members_of_another_cluster_are_refused_in_both_directions() {
 }
 
 #[tokio::test]
-async fn of_two_processes_that_claim_one_id_the_newer_one_has_it() {
+async fn newer_process_supersedes_the_older_with_the_same_id() {
     let (first, _running) = serve(System::builder(1, [(1, NOWHERE), (2, "127.0.0.1:2")])).await;
     let members = [(1, address(&first)), (2, NOWHERE.to_string())];
     let claimant = async || {
@@ -152,8 +152,8 @@ async fn of_two_processes_that_claim_one_id_the_newer_one_has_it() {
     assert_eq!(reply.value, "2");
     let connectivity = old.connectivity();
     let (new, new_running) = claimant().await;
-    // It tries again, and does not take the id back.
-    let is_told = async {
+    // The older process retries but does not get the id back.
+    let is_rejected = async {
         while !connectivity.nodes()[0]
             .last_failure
             .as_ref()
@@ -162,7 +162,7 @@ async fn of_two_processes_that_claim_one_id_the_newer_one_has_it() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    soon("the refusal of the older process", is_told).await;
+    soon("the refusal of the older process", is_rejected).await;
     let node = register(&new).node(NodeId::new(1)).expect("a member");
     let reply = node.read_no_qc(ReadRequest {}).await.expect("a reply");
     assert_eq!(reply.value, "2");
@@ -173,9 +173,9 @@ async fn of_two_processes_that_claim_one_id_the_newer_one_has_it() {
     soon("the older process", back).await.expect("it runs");
 }
 
-/// Members in Go give themselves no names, and open the next stream at once on the connection that they have.
+/// Go members send no client id and immediately reopen a stream on the same connection.
 #[tokio::test]
-async fn of_two_processes_without_names_the_newer_one_keeps_the_id_and_the_older_one_waits() {
+async fn superseded_anonymous_process_is_rejected_with_a_delay() {
     const TWO: [(&str, &str); 1] = [("gorums-node-id", "2")];
     let (system, _running) = serve(System::builder(1, [(1, NOWHERE), (2, "127.0.0.1:2")])).await;
     let process = async || {

@@ -1,4 +1,4 @@
-//! Calls of a process to itself.
+//! Local calls, which a member makes to itself.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ async fn a_handler_does_not_run_while_its_caller_is_polled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_to_itself_keeps_its_deadline_and_tells_the_handler_that_nobody_waits() {
+async fn local_call_cancels_its_handler_at_the_deadline() {
     on_both(async |transport| {
         let mut cluster = Cluster::start(transport, []);
         let services = cluster.services(1, Behaviour::AnswerAfter(Gate::closed()));
@@ -53,7 +53,7 @@ async fn a_call_to_itself_keeps_its_deadline_and_tells_the_handler_that_nobody_w
 }
 
 #[tokio::test]
-async fn calls_to_itself_are_handled_in_their_order() {
+async fn local_calls_are_handled_in_order() {
     let systems = members(Default::default(), 1).await;
     let node = register(&systems.system(NodeId::new(1)));
     let node = node.nodes().next().expect("itself");
@@ -67,7 +67,7 @@ async fn calls_to_itself_are_handled_in_their_order() {
 }
 
 #[tokio::test]
-async fn quorum_calls_with_itself_among_the_nodes_contend_and_all_are_answered() {
+async fn concurrent_quorum_calls_that_include_the_local_node_succeed() {
     let systems = members(Default::default(), 3).await;
     let register = register(&systems.system(NodeId::new(1)));
     for _ in 0..500 {

@@ -1,4 +1,4 @@
-//! Members that know and call each other, whether they are up or not.
+//! Calls between members during crashes, partitions and membership changes.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn ids<const N: usize>(ids: [u32; N]) -> [NodeId; N] {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_member_calls_each_and_knows_who_calls() {
+async fn members_call_each_other_and_identify_the_caller() {
     on_both(async |transport| {
         let systems = members(transport, 3).await;
         for caller in systems.ids() {
@@ -60,7 +60,7 @@ async fn handlers_call_all_members_themselves_included() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_is_cut_off_forms_no_majority_of_itself() {
+async fn isolated_member_cannot_form_a_majority() {
     on_both(async |transport| {
         let systems = members(transport, 3).await;
         let [one, two, _] = ids([1, 2, 3]);
@@ -108,7 +108,7 @@ async fn a_link_that_is_cut_one_way_is_noticed_at_both_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_is_killed_is_disconnected_and_connected_once_it_is_back() {
+async fn killed_member_disconnects_and_reconnects_after_restart() {
     let systems = members(Default::default(), 3).await;
     let [one, three] = ids([1, 3]);
     let system = systems.system(one);
@@ -130,12 +130,12 @@ async fn a_member_that_is_killed_is_disconnected_and_connected_once_it_is_back()
     let event = soon("its return", events.next()).await.expect("an event");
     assert_eq!((event.node_id(), event.is_connected()), (three, true));
     node.read_no_qc(ReadRequest {}).await.expect("it is back");
-    // The member that is back has connected to the others, too.
+    // The restarted member has also connected to the others.
     soon("the connections", systems.connected()).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_is_removed_is_cut_off_in_both_directions_and_its_id_is_nobodys() {
+async fn removed_member_is_disconnected_and_loses_its_identity() {
     on_both(async |transport| {
         let systems = members(transport, 3).await;
         let [one, three] = ids([1, 3]);
@@ -147,7 +147,7 @@ async fn a_member_that_is_removed_is_cut_off_in_both_directions_and_its_id_is_no
         system.remove_member(three).expect("it is a member");
         assert_eq!(before.size(), 3);
         assert_eq!(system.configuration().size(), 2);
-        // The one that was removed is a plain client from now on.
+        // The removed member is now treated as a plain client.
         let caller = async {
             loop {
                 if let Ok(reply) = removed.read_no_qc(ReadRequest {}).await {
@@ -167,7 +167,7 @@ async fn a_member_that_is_removed_is_cut_off_in_both_directions_and_its_id_is_no
 }
 
 #[tokio::test(start_paused = true)]
-async fn members_that_are_set_are_known_to_the_server_and_others_are_strangers() {
+async fn set_members_updates_which_callers_are_members() {
     on_both(async |transport| {
         let systems = members(transport, 3).await;
         let [one, two, three] = ids([1, 2, 3]);
@@ -220,7 +220,7 @@ async fn a_slow_link_delays_replies_by_its_delay_in_each_direction() {
 }
 
 #[tokio::test]
-async fn what_makes_no_system_is_an_error_that_says_what_to_do() {
+async fn invalid_system_setup_is_rejected_with_a_remedy() {
     let error = |built: Result<System, SystemError>| built.expect_err("it is none").to_string();
     let stranger = System::builder(7, [(1, "127.0.0.1:0"), (2, "127.0.0.1:1")]).bind();
     assert_eq!(
@@ -243,10 +243,10 @@ async fn what_makes_no_system_is_an_error_that_says_what_to_do() {
     assert!(testing::systems(0, Member::server).await.is_err());
 }
 
-/// Answers with the members that its context knows.
-struct Knowing;
+/// Replies with the size of the context's configuration.
+struct MemberCount;
 
-impl PingerReplica for Knowing {
+impl PingerReplica for MemberCount {
     async fn ping(&self, ctx: &Context, _: Ping) -> Result<Pong, Status> {
         let members = ctx.configuration();
         let members = members.ok_or_else(|| Status::not_found("there is no system"))?;
@@ -261,12 +261,12 @@ impl PingerReplica for Knowing {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_knows_the_members_of_the_moment() {
+async fn context_exposes_the_current_members() {
     on_both(async |transport| {
         let systems = testing::systems_with(
             2,
             move |_, builder| builder.manager(|manager| manager.transport(transport)),
-            |_| PingerReplicaServer::new(Knowing),
+            |_| PingerReplicaServer::new(MemberCount),
         );
         let systems = systems.await.expect("they start");
         let [one, two] = ids([1, 2]);
@@ -290,7 +290,7 @@ async fn a_handler_knows_the_members_of_the_moment() {
     .await;
 
     let network = tests::network::Network::new(Default::default());
-    network.serve(1, PingerReplicaServer::new(Knowing));
+    network.serve(1, PingerReplicaServer::new(MemberCount));
     let manager = network.manager(1).connect_lazy().await.expect("an address");
     let pinger = PingerConfiguration::new(manager.configuration());
     let node = pinger.nodes().next().expect("a node");
@@ -299,12 +299,12 @@ async fn a_handler_knows_the_members_of_the_moment() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_starts_again_is_called_at_once() {
+async fn restarted_member_is_reconnected_without_backoff() {
     let systems = members(Default::default(), 3).await;
     let two = NodeId::new(2);
     for _ in 0..5 {
         systems.kill(two);
-        // Its peers now wait for seconds between their attempts.
+        // Let the peers' back-off grow to several seconds.
         tokio::time::sleep(60 * SECOND).await;
         let start = tokio::time::Instant::now();
         systems.start(two).await.expect("it starts");

@@ -16,7 +16,7 @@ use tests::waiting::Events;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-/// A delivery: who sent it, and who received it.
+/// The sender and the receiver of a message.
 type Delivery = (Option<NodeId>, NodeId);
 
 /// A member that passes each command on to all members, itself included.

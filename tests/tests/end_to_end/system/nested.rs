@@ -33,13 +33,13 @@ use tonic::{Code, Status};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// How a nested call ended.
+/// The result of a nested call.
 type Ended = Result<State, QuorumCallError>;
 
-/// Answers each call by a quorum call on the replicas behind it.
+/// A front end that answers each call with a nested call to its backends.
 #[derive(Clone)]
 struct Front {
-    behind: RegisterConfiguration<Count>,
+    backends: RegisterConfiguration<Count>,
     ended: mpsc::UnboundedSender<Ended>,
 }
 
@@ -55,13 +55,13 @@ impl Front {
 impl RegisterReplica for Front {
     /// Makes a nested call.
     async fn read(&self, _: &Context, _: ReadRequest) -> Result<State, Status> {
-        self.nested(self.behind.read(ReadRequest {}).into_future())
+        self.nested(self.backends.read(ReadRequest {}).into_future())
             .await
     }
 
     /// Makes an independent call.
     async fn read_agreed(&self, _: &Context, _: ReadRequest) -> Result<State, Status> {
-        let call = self.behind.read(ReadRequest {}).independent();
+        let call = self.backends.read(ReadRequest {}).independent();
         self.nested(call.into_future()).await
     }
 
@@ -69,7 +69,7 @@ impl RegisterReplica for Front {
     async fn read_for_write(&self, ctx: &Context, _: ReadRequest) -> Result<State, Status> {
         let front = self.clone();
         let task = async move {
-            let call = front.behind.read(ReadRequest {});
+            let call = front.backends.read(ReadRequest {});
             front.nested(call.into_future()).await
         };
         let task = tokio::spawn(ctx.scope(task)).await;
@@ -78,7 +78,7 @@ impl RegisterReplica for Front {
 
     /// Makes a nested call to one node.
     async fn read_no_qc(&self, _: &Context, _: ReadRequest) -> Result<State, Status> {
-        let node = self.behind.nodes().next();
+        let node = self.backends.nodes().next();
         let node = node.ok_or(Status::internal("there is no node"))?;
         let read = node.read_no_qc(ReadRequest {}).await;
         read.map_err(|error| error.into_status())
@@ -97,7 +97,7 @@ impl RegisterReplica for Front {
     }
 }
 
-/// A front of three replicas, which answer once the gate is open.
+/// A front end with three backends that reply once the gate is open.
 struct Fixture {
     cluster: Cluster,
     gate: Gate,
@@ -112,7 +112,7 @@ async fn fixture(transport: Transport) -> Fixture {
     let cluster = Cluster::start(transport, behaviours);
     let (send, ended) = Events::channel();
     let front = Arc::new(Front {
-        behind: cluster.register(3, Count(2)).await,
+        backends: cluster.register(3, Count(2)).await,
         ended: send,
     });
     let configure = move |_, builder: gorums_runtime::SystemBuilder| {
@@ -133,7 +133,7 @@ async fn fixture(transport: Transport) -> Fixture {
     }
 }
 
-/// Calls the front with a method of the quorum calls, as one node.
+/// Calls the quorum method `M` on the front end as a node call.
 async fn call<M>(front: &RegisterNode, timeout: Option<Duration>, _: M) -> Result<M::Reply, Code>
 where
     M: gorums_runtime::Method<Request = ReadRequest, Reply = State>,
@@ -149,7 +149,7 @@ where
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_nested_call_ends_at_the_deadline_of_the_call_that_it_serves() {
+async fn nested_call_inherits_the_parent_deadline() {
     use tests::register::register_gorums::methods::{Read, ReadForWrite, ReadNoQc};
     on_both(async |transport| {
         let mut fixture = fixture(transport).await;
@@ -159,7 +159,7 @@ async fn a_nested_call_ends_at_the_deadline_of_the_call_that_it_serves() {
         let ended = fixture.ended.next().await.expect_err("the gate is closed");
         assert_eq!(ended.kind(), QuorumCallErrorKind::DeadlineExceeded);
         assert_eq!(start.elapsed().as_secs(), 1);
-        // Also in a task of the handler's.
+        // The deadline also applies in a task spawned with `Context::scope`.
         let outer = call(&fixture.front, Some(SECOND), ReadForWrite).await;
         assert_eq!(outer, Err(Code::DeadlineExceeded));
         let ended = fixture.ended.next().await.expect_err("the gate is closed");
@@ -172,21 +172,26 @@ async fn a_nested_call_ends_at_the_deadline_of_the_call_that_it_serves() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_nested_call_is_withdrawn_when_the_caller_of_the_call_that_it_serves_gives_up() {
+async fn nested_call_is_cancelled_with_its_parent() {
     use tests::register::register_gorums::methods::{Read, ReadForWrite};
     on_both(async |transport| {
         let mut fixture = fixture(transport).await;
         for scoped in [false, true] {
             let front = &fixture.front;
-            let calling: std::pin::Pin<Box<dyn Future<Output = _>>> = match scoped {
-                false => Box::pin(call(front, None, Read)),
-                true => Box::pin(call(front, None, ReadForWrite)),
+            let calling: std::pin::Pin<Box<dyn Future<Output = _>>> = if scoped {
+                Box::pin(call(front, None, ReadForWrite))
+            } else {
+                Box::pin(call(front, None, Read))
             };
             tokio::select! {
                 outcome = calling => panic!("the gate is closed: {outcome:?}"),
                 () = fixture.cluster.wait_for(&[1, 2, 3], arrived) => {}
             }
-            let ended = fixture.ended.next().await.expect_err("nobody waits");
+            let ended = fixture
+                .ended
+                .next()
+                .await
+                .expect_err("the parent was cancelled");
             assert_eq!(ended.kind(), QuorumCallErrorKind::Cancelled);
             fixture.cluster.wait_for(&[1, 2, 3], cancelled).await;
         }
@@ -194,15 +199,15 @@ async fn a_nested_call_is_withdrawn_when_the_caller_of_the_call_that_it_serves_g
     .await;
 }
 
-/// Makes nested calls whose outcomes come one by one, and one-way calls, and tells how they failed.
+/// Makes nested `responses` and one-way calls and reports their error codes.
 struct Spread {
-    behind: RegisterConfiguration<Count>,
+    backends: RegisterConfiguration<Count>,
     failed: mpsc::UnboundedSender<Vec<Code>>,
 }
 
 impl PingerReplica for Spread {
     async fn ping(&self, _: &Context, _: Ping) -> Result<Pong, Status> {
-        let caller = Caller::new(self.behind.configuration(), ());
+        let caller = Caller::new(self.backends.configuration(), ());
         let call = AggregateCall::<methods::Read>::new(&caller, ReadRequest {});
         let outcomes: Vec<_> = call.responses().collect().await;
         let failed = outcomes.iter().filter_map(|(_, it)| it.as_ref().err());
@@ -212,10 +217,10 @@ impl PingerReplica for Spread {
     }
 
     async fn ping_one(&self, _: &Context, _: Ping) -> Result<Pong, Status> {
-        let caller = Caller::new(self.behind.configuration(), ());
+        let caller = Caller::new(self.backends.configuration(), ());
         let call = MulticastCall::<methods::Write>::new(&caller, state("a", 1));
         let error = call.start().await.expect_err("nobody answers");
-        let node = NodeCaller::new(self.behind.nodes().next().expect("one").as_node().clone());
+        let node = NodeCaller::new(self.backends.nodes().next().expect("one").as_node().clone());
         let one = Unicast::start::<methods::Write>(&node, state("b", 2)).await;
         let errors = error.errors().iter().chain(one.as_ref().err());
         let _ = self.failed.send(errors.map(NodeError::code).collect());
@@ -224,15 +229,15 @@ impl PingerReplica for Spread {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nested_responses_and_one_way_calls_end_with_the_call_that_they_serve() {
+async fn nested_responses_and_one_way_calls_end_with_their_parent() {
     on_both(async |transport| {
         let gate = Gate::closed();
         let mut cluster = Cluster::start(transport, [Behaviour::AnswerAfter(gate)]);
         cluster.network.silence(2);
         let (failed, mut codes) = Events::channel();
-        let behind = cluster.register(2, Count(2)).await;
+        let backends = cluster.register(2, Count(2)).await;
         let network = Network::new(transport);
-        network.serve(1, PingerReplicaServer::new(Spread { behind, failed }));
+        network.serve(1, PingerReplicaServer::new(Spread { backends, failed }));
         let manager = network.manager(1).connect_lazy().await.expect("an address");
         let pinger = PingerConfiguration::new(manager.configuration());
         let front = NodeCaller::new(manager.nodes().next().expect("a node"));
@@ -246,29 +251,29 @@ async fn nested_responses_and_one_way_calls_end_with_the_call_that_they_serve() 
             late.iter().all(|code| *code == Code::DeadlineExceeded),
             "{late:?}"
         );
-        let withdrawn = NodeCall::<pings::Ping>::new(&front, Ping {}).start();
+        let dropped = NodeCall::<pings::Ping>::new(&front, Ping {}).start();
         cluster.wait_for(&[1], arrived).await;
-        drop(withdrawn);
-        let withdrawn = codes.next().await;
-        assert!(withdrawn.contains(&Code::Cancelled), "{withdrawn:?}");
+        drop(dropped);
+        let dropped = codes.next().await;
+        assert!(dropped.contains(&Code::Cancelled), "{dropped:?}");
         cluster.wait_for(&[1], cancelled).await;
 
-        let withdrawn = pinger
+        let dropped = pinger
             .nodes()
             .next()
             .expect("a node")
             .ping_one(Ping {})
             .start();
         tests::settle().await;
-        drop(withdrawn);
-        let withdrawn = codes.next().await;
-        assert!(withdrawn.contains(&Code::Cancelled), "{withdrawn:?}");
+        drop(dropped);
+        let dropped = codes.next().await;
+        assert!(dropped.contains(&Code::Cancelled), "{dropped:?}");
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_independent_call_goes_on_when_the_call_that_its_handler_serves_has_ended() {
+async fn independent_call_outlives_its_parent() {
     use tests::register::register_gorums::methods::ReadAgreed;
     on_both(async |transport| {
         let mut fixture = fixture(transport).await;
@@ -282,7 +287,7 @@ async fn an_independent_call_goes_on_when_the_call_that_its_handler_serves_has_e
 }
 
 #[tokio::test(start_paused = true)]
-async fn options_of_a_service_may_make_all_its_calls_independent() {
+async fn call_options_can_be_marked_independent() {
     let mut fixture = fixture(Default::default()).await;
     let independent = CallOptions::new().independent();
     assert!(format!("{independent:?}").contains("is_independent: true"));
@@ -297,10 +302,10 @@ async fn options_of_a_service_may_make_all_its_calls_independent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_that_keeps_its_turn_while_it_calls_itself_is_told_to_release_it() {
+async fn self_deadlock_error_suggests_release() {
     use tests::register::register_gorums::methods::{Read, ReadForWrite};
     const ADVICE: &str = "call ctx.release() first";
-    // One that insists on the answers of all members waits for its own in the end.
+    // A handler that needs replies from all members ends up waiting for itself.
     let all = |system: &System| {
         let mut member = Member::of(system);
         member.register = member.register.with_spec(Count(3));
@@ -326,28 +331,28 @@ async fn a_handler_that_keeps_its_turn_while_it_calls_itself_is_told_to_release_
         let late = late.expect_err("it waits for itself");
         assert_eq!(late.code(), Code::DeadlineExceeded);
         assert!(late.to_string().contains(ADVICE), "{late}");
-        // One that releases does not.
+        // A handler that releases its dispatch slot does not deadlock.
         let released = call(&node, None, Read).await;
         assert_eq!(released, Ok(State::default()));
     }
 }
 
-/// How a handler waits for a call that a task of its own makes.
+/// The type of spawned call that a handler awaits.
 #[derive(Clone, Copy, Debug)]
-enum Way {
+enum CallKind {
     Node(Option<Duration>),
     Quorum,
     Correctable,
 }
 
-/// Keeps its turn while a task of its own calls its process.
+/// Holds its dispatch slot while it awaits a spawned call to its own process.
 struct Delegating {
     own: Configuration,
-    way: Way,
+    way: CallKind,
 }
 
 impl Delegating {
-    async fn start(way: Way) -> (Systems, NodeCaller) {
+    async fn start(way: CallKind) -> (Systems, NodeCaller) {
         let delegating = move |system: &System| {
             let own = system.configuration();
             PingerReplicaServer::new(Self { own, way })
@@ -364,7 +369,7 @@ impl PingerReplica for Delegating {
         let caller = Caller::new(self.own.clone(), ());
         let own = AggregateCall::<pings::PingOne>::new(&caller, Ping {});
         match self.way {
-            Way::Node(timeout) => {
+            CallKind::Node(timeout) => {
                 let node = self.own.nodes().next().expect("itself").clone();
                 let own = NodeCall::<pings::PingOne>::new(&NodeCaller::new(node), Ping {});
                 let own = match timeout {
@@ -373,8 +378,8 @@ impl PingerReplica for Delegating {
                 };
                 own.start().await.map_err(|error| error.into_status())
             }
-            Way::Quorum => Ok(own.first().start().await?),
-            Way::Correctable => {
+            CallKind::Quorum => Ok(own.first().start().await?),
+            CallKind::Correctable => {
                 own.correctable(1).done().await?;
                 Ok(Pong::default())
             }
@@ -387,8 +392,12 @@ impl PingerReplica for Delegating {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_whose_task_waits_for_its_own_process_is_told_to_release_its_turn() {
-    for way in [Way::Node(None), Way::Quorum, Way::Correctable] {
+async fn self_deadlock_through_a_spawned_call_is_detected() {
+    for way in [
+        CallKind::Node(None),
+        CallKind::Quorum,
+        CallKind::Correctable,
+    ] {
         let (_systems, itself) = Delegating::start(way).await;
         let call = NodeCall::<pings::Ping>::new(&itself, Ping {});
         let kept = soon(format!("the end of {way:?}"), call.into_future()).await;
@@ -398,10 +407,10 @@ async fn a_handler_whose_task_waits_for_its_own_process_is_told_to_release_its_t
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_waits_for_its_own_process_until_a_deadline_says_how_to_release_the_turn() {
-    // The call that ends first is the one that the handler serves, or the one that it makes.
+async fn timeout_from_a_self_deadlock_suggests_release() {
+    // Cover both cases: the parent call or the nested call times out first.
     for timeout in [60 * SECOND, SECOND / 2] {
-        let (_systems, itself) = Delegating::start(Way::Node(Some(timeout))).await;
+        let (_systems, itself) = Delegating::start(CallKind::Node(Some(timeout))).await;
         let call = NodeCall::<pings::Ping>::new(&itself, Ping {});
         let late = call.timeout(SECOND).await.expect_err("it waits for itself");
         assert_eq!(late.code(), Code::DeadlineExceeded);
@@ -412,16 +421,17 @@ async fn a_call_that_waits_for_its_own_process_until_a_deadline_says_how_to_rele
 /// Answers by a call to the other member: 1 calls 2, which calls 1, which calls 2.
 struct Relay {
     other: NodeCaller,
-    /// Whether it is the second member, which has been asked first.
+    /// Whether this is member 2, which receives the first call.
     is_second: bool,
 }
 
 impl PingerReplica for Relay {
     async fn ping(&self, ctx: &Context, _: Ping) -> Result<Pong, Status> {
         ctx.release();
-        let relayed = match self.is_second {
-            true => NodeCall::<pings::Ping>::new(&self.other, Ping {}).await,
-            false => NodeCall::<pings::PingOne>::new(&self.other, Ping {}).await,
+        let relayed = if self.is_second {
+            NodeCall::<pings::Ping>::new(&self.other, Ping {}).await
+        } else {
+            NodeCall::<pings::PingOne>::new(&self.other, Ping {}).await
         };
         relayed.map_err(|error| error.into_status())
     }
@@ -432,7 +442,7 @@ impl PingerReplica for Relay {
 }
 
 #[tokio::test(start_paused = true)]
-async fn more_calls_than_handlers_that_may_run_at_once_wait_for_each_other_and_all_end() {
+async fn nested_calls_do_not_deadlock_at_the_handler_limit() {
     const CALLS: usize = 1100;
     on_both(async |transport| {
         let [one, two] = [1, 2].map(NodeId::new);
@@ -464,13 +474,13 @@ async fn more_calls_than_handlers_that_may_run_at_once_wait_for_each_other_and_a
 }
 
 /// Answers by a call to its own process, which takes three seconds.
-struct Patient {
+struct SlowLocalCaller {
     own: NodeCaller,
-    /// Whether it releases its turn in the end.
+    /// Whether the handler eventually releases its dispatch slot.
     releases: bool,
 }
 
-impl PingerReplica for Patient {
+impl PingerReplica for SlowLocalCaller {
     async fn ping(&self, ctx: &Context, _: Ping) -> Result<Pong, Status> {
         let own = NodeCall::<pings::PingOne>::new(&self.own, Ping {});
         let mut own = pin!(own.into_future());
@@ -490,7 +500,7 @@ impl PingerReplica for Patient {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_may_keep_the_turn_of_another_member_while_it_calls_itself() {
+async fn local_call_while_blocking_another_members_stream_is_not_a_deadlock() {
     let [one, two] = [1, 2].map(NodeId::new);
     let node = |system: &System, id| {
         let node = system.configuration().node(id).expect("a member").clone();
@@ -499,7 +509,7 @@ async fn a_handler_may_keep_the_turn_of_another_member_while_it_calls_itself() {
     let patient = move |system: &System| {
         let own = node(system, system.id());
         let releases = system.id() == two;
-        PingerReplicaServer::new(Patient { own, releases })
+        PingerReplicaServer::new(SlowLocalCaller { own, releases })
     };
     let systems = testing::systems_with(2, |_, builder| builder, patient).await;
     let systems = systems.expect("they start");

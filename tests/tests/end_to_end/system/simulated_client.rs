@@ -13,7 +13,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const CLIENT: NodeId = NodeId::new(101);
 
 #[tokio::test(start_paused = true)]
-async fn a_client_calls_all_systems_and_is_none_of_them() {
+async fn simulated_client_calls_all_members_as_a_non_member() {
     let systems = testing::systems(3, Member::server)
         .await
         .expect("they start");
@@ -57,7 +57,7 @@ async fn the_links_of_a_client_are_cut_in_one_direction() {
 
 #[tokio::test(start_paused = true)]
 #[should_panic(expected = "2 is the id of a system")]
-async fn a_client_does_not_have_the_id_of_a_system() {
+async fn client_with_a_member_id_panics() {
     let systems = testing::systems(3, Member::server)
         .await
         .expect("they start");

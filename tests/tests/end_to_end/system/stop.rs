@@ -1,4 +1,4 @@
-//! Systems that stop.
+//! Stopping a system.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ async fn calls_and_waits_of_a_system_that_has_stopped_fail() {
     .await;
 }
 
-/// Writes to the other members once it is told to, in a handler.
+/// A replica whose handler waits for a signal and then writes to the other members.
 struct Slow {
     begun: Arc<Notify>,
     go: Arc<Notify>,

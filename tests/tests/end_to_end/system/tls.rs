@@ -24,7 +24,7 @@ use tests::{on_both, soon};
 use tokio::net::TcpStream;
 use tonic::{Code, Status};
 
-/// Members in memory, whose credentials `credentials` makes from their ids.
+/// Starts three in-memory members, each with `credentials(id)`.
 async fn members_with(
     transport: Transport,
     credentials: impl Fn(u32) -> Credentials + Send + Sync + 'static,
@@ -61,7 +61,7 @@ async fn members_with_certificates_of_their_own_call_each_other_and_themselves()
     .await;
 }
 
-/// An address where nobody listens.
+/// An address with no listener.
 const NOWHERE: &str = "127.0.0.1:1";
 
 async fn serve(builder: SystemBuilder) -> (System, RunningSystem) {
@@ -75,7 +75,7 @@ fn address(system: &System) -> SocketAddr {
     system.address().expect("it listens")
 }
 
-/// Calls node 1 at `address`, by TLS with a certificate of `authority` that has `names`, and claims to be `claimed`.
+/// Calls node 1 over TLS with a certificate for `names`, claiming the id `claimed`.
 async fn call_as(
     transport: Transport,
     address: SocketAddr,
@@ -103,7 +103,7 @@ async fn read_no_qc(manager: ManagerBuilder) -> Result<String, Status> {
 }
 
 #[tokio::test]
-async fn a_client_that_claims_an_id_without_proof_is_refused_with_what_it_claims_and_proves() {
+async fn unproven_id_claim_is_rejected_with_the_claimed_and_proven_ids() {
     on_both(async |transport| {
         let authority = Authority::new();
         let members = [(1, NOWHERE), (2, "replica-2.test:1"), (3, "127.0.0.3:1")];
@@ -153,7 +153,7 @@ async fn a_client_that_claims_an_id_without_proof_is_refused_with_what_it_claims
             assert!(refused.message().contains(&claims), "{refused}");
             assert!(refused.message().contains(why), "{refused}");
         }
-        // No member has the id 7, and 0 is no id.
+        // No member has the id 7, and 0 is not a valid id.
         let strangers: [(&[&str], _, _); 4] = [
             (&["gorums://node/2"], "0", "a client"),
             (&["gorums://node/2"], "7", "a client"),
@@ -196,7 +196,7 @@ async fn a_client_without_a_certificate_or_without_tls_is_refused() {
 }
 
 #[tokio::test]
-async fn a_node_that_answers_without_proof_is_not_connected() {
+async fn server_that_cannot_prove_its_id_is_not_connected() {
     on_both(async |transport| {
         let authority = Authority::new();
         let (third, _running) =
@@ -229,7 +229,7 @@ async fn a_node_that_answers_without_proof_is_not_connected() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_rule_decides_which_id_a_certificate_proves_and_its_panic_proves_none() {
+async fn identify_by_maps_certificates_to_ids_and_a_panic_rejects() {
     on_both(async |transport| {
         let authority = Authority::new();
         let configure = move |id: NodeId, builder: SystemBuilder| {
@@ -261,7 +261,7 @@ async fn a_rule_decides_which_id_a_certificate_proves_and_its_panic_proves_none(
     .await;
 }
 
-/// Tells who calls, and from which generation the certificate of the caller is.
+/// Replies with the caller's id or the generation of its certificate.
 struct Generations;
 
 impl PingerReplica for Generations {
@@ -284,7 +284,7 @@ impl PingerReplica for Generations {
 }
 
 #[tokio::test(start_paused = true)]
-async fn credentials_are_replaced_without_the_loss_of_a_call_and_hold_for_new_connections() {
+async fn replaced_credentials_apply_to_new_connections_without_losing_calls() {
     on_both(async |transport| {
         let [old, new] = [Authority::new(), Authority::new()];
         let credentials =
@@ -355,7 +355,7 @@ async fn credentials_are_replaced_without_the_loss_of_a_call_and_hold_for_new_co
 }
 
 #[tokio::test]
-async fn credentials_that_do_not_prove_the_own_id_are_refused_and_change_nothing() {
+async fn credentials_must_prove_the_local_id() {
     let authority = Authority::new();
     let builder = || System::builder(1, [(1, "localhost:1")]).listen("127.0.0.1:0");
     let refused = builder().tls(authority.member(2)).bind().await;
@@ -402,7 +402,7 @@ async fn credentials_that_do_not_prove_the_own_id_are_refused_and_change_nothing
 }
 
 #[tokio::test]
-async fn a_certificate_that_is_not_valid_now_replaces_none() {
+async fn rotation_rejects_expired_and_future_certificates() {
     let authority = Authority::new();
     let builder = System::builder(1, [(1, NOWHERE)]).listen("127.0.0.1:0");
     let own = authority.credentials(&["gorums://node/1", "localhost"]);
@@ -432,7 +432,7 @@ async fn a_certificate_that_is_not_valid_now_replaces_none() {
 }
 
 #[tokio::test]
-async fn a_connection_that_does_not_shake_hands_is_closed_in_time() {
+async fn tls_handshake_times_out() {
     let authority = Authority::new();
     let builder = System::builder(1, [(1, NOWHERE)]).tls(authority.member(1));
     let system = builder.listen("127.0.0.1:0").bind().await;
@@ -445,12 +445,12 @@ async fn a_connection_that_does_not_shake_hands_is_closed_in_time() {
         .expect("accepted");
     let mut rest = Vec::new();
     let closed = tokio::io::AsyncReadExt::read_to_end(&mut silent, &mut rest);
-    // A reset is as good.
+    // Either EOF or a reset is fine.
     let _ = soon("the end of the connection", closed).await;
 }
 
 #[test]
-fn credentials_that_cannot_be_used_say_what_is_wrong() {
+fn unusable_credentials_are_rejected_with_the_cause() {
     let authority = Authority::new();
     let (certificate, key) = authority.issue_pem(&["gorums://node/1"]);
     let (_, another) = authority.issue_pem(&["gorums://node/1"]);

@@ -4,7 +4,7 @@ use prost::bytes::{Buf, BufMut, Bytes};
 use tonic::Status;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
-/// The bytes that `text` stands for in hex.
+/// Decodes a hex string.
 pub(crate) fn hex(text: &str) -> Bytes {
     let digits = text.as_bytes().chunks(2);
     digits

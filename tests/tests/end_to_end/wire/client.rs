@@ -25,7 +25,7 @@ fn write(value: &str, seconds: i64, nanos: i32) -> WriteRequest {
     }
 }
 
-/// The number of a message, which must be its first field, and the remaining bytes.
+/// Splits a message into its call id, which must be the first field, and the remaining bytes.
 fn numbered(message: &Bytes) -> (u64, Bytes) {
     assert_eq!(message.first(), Some(&0x08), "the number comes first");
     let end = 2 + message[1..]
@@ -35,8 +35,8 @@ fn numbered(message: &Bytes) -> (u64, Bytes) {
     (Message::of(message).message_seq_no, message.slice(end..))
 }
 
-/// Checks the next message on each stream: after its number, it must equal what Go sent. Returns the number, which must
-/// be the same on all streams.
+/// Checks that the next message on each stream matches Go's, apart from the call id. Returns that
+/// id, which must be the same on all streams.
 async fn expect<const N: usize>(streams: [&mut RawStream; N], recorded: &str) -> u64 {
     let (_, expected) = numbered(&hex(recorded));
     let mut numbers = Vec::new();
@@ -64,7 +64,7 @@ async fn calls_are_sent_as_go_sends_them() {
     });
     let mut a = nodes[0].stream().await;
     let request = a.request().await;
-    // The first call of a manager has the number that Go gives it.
+    // The first call of a manager has the same id as in Go.
     let recorded = "0801121670726f746f2e53746f726167652e57726974655250432a140a01611201621a0c08f8be8dd80610e4c583a101";
     assert_eq!(request, hex(recorded));
     numbers.push(Message::of(&request).message_seq_no);
@@ -119,7 +119,7 @@ async fn calls_are_sent_as_go_sends_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_that_encodes_to_nothing_has_no_payload() {
+async fn empty_request_omits_the_payload_field() {
     let network = Network::new(Transport::NodeStream);
     let mut node = RawNode::serve(&network, 1, Kind::Go);
     let (_manager, storage) = storage(&network, 1).await;
@@ -136,7 +136,7 @@ async fn a_request_that_encodes_to_nothing_has_no_payload() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn metadata_and_deadline_are_entries_for_every_node() {
+async fn metadata_and_deadline_are_sent_with_and_without_extensions() {
     for kind in [Kind::Go, Kind::Extended] {
         let network = Network::new(Transport::NodeStream);
         let mut node = RawNode::serve(&network, 1, kind);
@@ -151,7 +151,7 @@ async fn metadata_and_deadline_are_entries_for_every_node() {
         let mut entries = Message::of(&request).entry;
         entries.sort_by(|a, b| a.key.cmp(&b.key));
         let expected = Message::default()
-            // 50 ms, in the finest unit that eight digits have room for.
+            // 50 ms, in the finest unit that fits in eight digits.
             .entry("grpc-timeout", "50000000n")
             .entry("trace", "abc");
         assert_eq!(entries, expected.entry);
@@ -162,7 +162,7 @@ async fn metadata_and_deadline_are_entries_for_every_node() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_has_the_header_of_the_extensions_and_no_node_id() {
+async fn stream_announces_extensions_but_no_node_id() {
     let network = Network::new(Transport::NodeStream);
     let mut node = RawNode::serve(&network, 1, Kind::Go);
     let (_manager, storage) = storage(&network, 1).await;
@@ -173,7 +173,7 @@ async fn a_stream_has_the_header_of_the_extensions_and_no_node_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_stream_is_half_closed_once_nobody_has_its_node_any_more() {
+async fn dropping_the_last_handle_half_closes_the_stream() {
     let network = Network::new(Transport::NodeStream);
     let mut node = RawNode::serve(&network, 1, Kind::Extended);
     let (manager, storage) = storage(&network, 1).await;
@@ -189,7 +189,7 @@ async fn the_stream_is_half_closed_once_nobody_has_its_node_any_more() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_error_of_a_node_without_node_streams_names_the_plain_transport() {
+async fn missing_node_stream_service_suggests_the_grpc_transport() {
     let network = Network::new(Transport::NodeStream);
     let (_, health) = tonic_health::server::health_reporter();
     network.serve(1, Router::new().add_service(health));

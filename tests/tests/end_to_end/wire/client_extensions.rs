@@ -1,4 +1,4 @@
-//! Our client and the extensions: towards nodes that announce them, and towards Go's.
+//! The client's use of protocol extensions, with nodes that announce them and with Go nodes.
 
 use std::time::Duration;
 
@@ -16,16 +16,16 @@ use crate::wire::message::Message;
 use crate::wire::raw_server::{Kind, RawNode, RawStream};
 use crate::wire::{key, storage, value};
 
-/// A node that has answered a call, and so announced what it supports.
-async fn acquainted(kind: Kind) -> (Network, RawNode, RawStream, Manager, StorageConfiguration) {
+/// Completes one call, so that the client knows which extensions the node supports.
+async fn negotiated(kind: Kind) -> (Network, RawNode, RawStream, Manager, StorageConfiguration) {
     let network = Network::new(Transport::NodeStream);
     let mut node = RawNode::serve(&network, 1, kind);
     let (manager, storage) = storage(&network, 1).await;
-    let stream = acquaint(&mut node, &storage).await;
+    let stream = negotiate(&mut node, &storage).await;
     (network, node, stream, manager, storage)
 }
 
-async fn acquaint(node: &mut RawNode, storage: &StorageConfiguration) -> RawStream {
+async fn negotiate(node: &mut RawNode, storage: &StorageConfiguration) -> RawStream {
     let call = storage.read_qc(key("k"));
     let reading = tokio::spawn(async { call.first().await });
     let mut stream = node.stream().await;
@@ -36,7 +36,7 @@ async fn acquaint(node: &mut RawNode, storage: &StorageConfiguration) -> RawStre
 }
 
 /// Makes a call and drops it once it is sent. Returns its request.
-async fn withdraw(stream: &mut RawStream, storage: &StorageConfiguration) -> Bytes {
+async fn send_and_cancel(stream: &mut RawStream, storage: &StorageConfiguration) -> Bytes {
     let call = storage.read_qc(key("k"));
     let reading = tokio::spawn(async { call.first().await });
     let request = stream.request().await;
@@ -46,9 +46,9 @@ async fn withdraw(stream: &mut RawStream, storage: &StorageConfiguration) -> Byt
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_is_withdrawn_at_a_node_that_announces_the_extensions() {
-    let (_network, _node, mut stream, manager, storage) = acquainted(Kind::Extended).await;
-    let request = withdraw(&mut stream, &storage).await;
+async fn dropped_call_sends_a_cancel_if_the_node_has_extensions() {
+    let (_network, _node, mut stream, manager, storage) = negotiated(Kind::Extended).await;
+    let request = send_and_cancel(&mut stream, &storage).await;
     let number = Message::of(&request).message_seq_no;
     let cancel = Message {
         message_seq_no: number,
@@ -62,8 +62,8 @@ async fn a_call_is_withdrawn_at_a_node_that_announces_the_extensions() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_whose_deadline_passes_is_withdrawn() {
-    let (_network, _node, mut stream, _manager, storage) = acquainted(Kind::Extended).await;
+async fn expired_call_sends_a_cancel() {
+    let (_network, _node, mut stream, _manager, storage) = negotiated(Kind::Extended).await;
     let call = storage.read_qc(key("k")).first();
     let reading = tokio::spawn(async { call.timeout(Duration::from_millis(50)).await });
     let request = Message::of(&stream.request().await);
@@ -78,9 +78,9 @@ async fn a_call_whose_deadline_passes_is_withdrawn() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_sent_to_a_node_of_go_when_a_call_is_withdrawn() {
-    let (_network, _node, mut stream, manager, storage) = acquainted(Kind::Go).await;
-    withdraw(&mut stream, &storage).await;
+async fn no_cancel_is_sent_to_a_go_node() {
+    let (_network, _node, mut stream, manager, storage) = negotiated(Kind::Go).await;
+    send_and_cancel(&mut stream, &storage).await;
     let call = storage.read_qc(key("k")).first();
     let call = call.timeout(Duration::from_millis(50));
     let reading = tokio::spawn(async { call.await });
@@ -93,20 +93,20 @@ async fn nothing_is_sent_to_a_node_of_go_when_a_call_is_withdrawn() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_sent_to_a_node_of_go_that_follows_one_with_the_extensions() {
+async fn extensions_are_renegotiated_after_a_reconnect() {
     let network = Network::new(Transport::NodeStream);
     let mut old = RawNode::serve(&network, 1, Kind::Extended);
     let manager = network.manager(1);
     let manager = manager.backoff(Backoff::new(Duration::ZERO, Duration::ZERO));
     let manager = manager.connect_lazy().await.expect("a manager");
     let storage = StorageConfiguration::new(manager.configuration());
-    let stream = acquaint(&mut old, &storage).await;
+    let stream = negotiate(&mut old, &storage).await;
     network.kill(1);
     drop((stream, old));
     let mut new = RawNode::serve(&network, 1, Kind::Go);
     settle().await;
 
-    // It is withdrawn before the node has sent anything.
+    // Cancel the call before the node has sent its headers.
     let call = storage.read_qc(key("k"));
     let reading = tokio::spawn(async { call.first().await });
     let mut stream = new.stream().await;
@@ -118,8 +118,8 @@ async fn nothing_is_sent_to_a_node_of_go_that_follows_one_with_the_extensions() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_of_replies_ends_by_its_marker() {
-    let (_network, _node, mut stream, _manager, storage) = acquainted(Kind::Extended).await;
+async fn end_marker_ends_a_reply_stream() {
+    let (_network, _node, mut stream, _manager, storage) = negotiated(Kind::Extended).await;
     let mut responses = storage.read_correctable(key("k")).responses();
     let (first, request) = tokio::join!(
         async {
@@ -136,12 +136,12 @@ async fn a_stream_of_replies_ends_by_its_marker() {
     stream.reply(&Message::reply_to(&request).entry("gorums-end", ""));
     assert!(responses.next().await.is_none());
     settle().await;
-    assert_eq!(stream.request_now(), None, "there is nothing to withdraw");
+    assert_eq!(stream.request_now(), None, "there is nothing to cancel");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stream_of_replies_ends_with_the_status_in_its_marker() {
-    let (_network, _node, mut stream, manager, storage) = acquainted(Kind::Extended).await;
+    let (_network, _node, mut stream, manager, storage) = negotiated(Kind::Extended).await;
     let mut responses = storage.read_correctable(key("k")).responses();
     let (error, ()) = tokio::join!(
         async {
@@ -160,8 +160,8 @@ async fn a_stream_of_replies_ends_with_the_status_in_its_marker() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replies_that_a_node_of_go_streams_end_by_the_deadline() {
-    let (_network, _node, mut stream, manager, storage) = acquainted(Kind::Go).await;
+async fn go_reply_stream_ends_at_the_deadline() {
+    let (_network, _node, mut stream, manager, storage) = negotiated(Kind::Go).await;
     let call = storage.read_correctable(key("k")).quorum(|_| None::<()>);
     let call = call.timeout(Duration::from_millis(50));
     let reading = tokio::spawn(async { call.await });
@@ -176,8 +176,8 @@ async fn replies_that_a_node_of_go_streams_end_by_the_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replies_that_a_node_of_go_streams_end_by_the_quorum_function() {
-    let (_network, _node, mut stream, manager, storage) = acquainted(Kind::Go).await;
+async fn go_reply_stream_ends_when_the_call_is_decided() {
+    let (_network, _node, mut stream, manager, storage) = negotiated(Kind::Go).await;
     let call = storage.read_correctable(key("k"));
     let call = call.quorum(|replies| {
         let (_, newest) = replies.latest()?;
@@ -193,8 +193,8 @@ async fn replies_that_a_node_of_go_streams_end_by_the_quorum_function() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replies_that_a_node_of_go_streams_end_with_the_stream() {
-    let (_network, _node, mut stream, _manager, storage) = acquainted(Kind::Go).await;
+async fn go_reply_stream_ends_with_the_node_stream() {
+    let (_network, _node, mut stream, _manager, storage) = negotiated(Kind::Go).await;
     let mut responses = storage.read_correctable(key("k")).responses();
     let (error, ()) = tokio::join!(
         async {
@@ -215,7 +215,7 @@ async fn replies_that_a_node_of_go_streams_end_with_the_stream() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_that_are_withdrawn_leave_their_room_in_the_queue_to_others() {
+async fn cancelled_calls_free_their_queue_capacity() {
     let network = Network::new(Transport::NodeStream);
     network.silence(1);
     let manager = network.manager(1).queue_limit(2, usize::MAX);

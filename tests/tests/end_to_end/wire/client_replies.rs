@@ -1,4 +1,4 @@
-//! How our client handles replies: good ones in any form, and unexpected ones.
+//! The client's handling of valid, malformed and unexpected replies.
 
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::{Manager, NodeId, Transport};
@@ -14,7 +14,7 @@ use crate::wire::message::Message;
 use crate::wire::raw_server::{Kind, RawNode, RawStream};
 use crate::wire::{key, storage, value};
 
-/// A node that answers as the test says, and its client.
+/// A test-controlled node and its client.
 struct Pair {
     node: RawNode,
     manager: Manager,
@@ -33,7 +33,7 @@ fn read(node: &StorageNode) -> Call {
 }
 
 impl Pair {
-    /// The two, with a call in flight.
+    /// Connects the pair and starts one call.
     async fn new() -> Self {
         let network = Network::new(Transport::NodeStream);
         let mut node = RawNode::serve(&network, 1, Kind::Go);
@@ -51,13 +51,14 @@ impl Pair {
         }
     }
 
-    /// A further call and its request.
+    /// Starts another call and returns it with its request.
     async fn call(&mut self) -> (Call, Bytes) {
         let call = read(&self.storage.node(NodeId::new(1)).expect("a node"));
         (call, self.stream.request().await)
     }
 
-    /// Answers the open call, which shows that the stream still works. Returns the number of ignored messages.
+    /// Answers the open call, which shows that the stream still works. Returns the number of
+    /// ignored messages.
     async fn finish(mut self) -> u64 {
         let reply = Message::reply_to(&self.request).with(&value("last"));
         self.stream.reply(&reply);
@@ -96,7 +97,8 @@ async fn a_reply_succeeds_without_a_status_and_with_the_code_0() {
 #[tokio::test(start_paused = true)]
 async fn the_status_of_a_failed_reply_is_the_nodes_error() {
     let mut pair = Pair::new().await;
-    // The message that Go sends for a method that it does not know, and codes that gRPC does not have.
+    // The message that Go sends for a method that it does not know, and codes that gRPC does not
+    // have.
     for (code, text, expected) in [
         (
             12,
@@ -160,7 +162,7 @@ async fn messages_that_no_call_waits_for_are_counted_and_ignored() {
     }
     let mut ignored = (unknown.len() + malformed.len()) as u64;
 
-    // Twice, and late.
+    // A duplicate reply, and a reply to a cancelled call.
     let (call, request) = pair.call().await;
     let reply = Message::reply_to(&request).with(&value("v"));
     pair.stream.reply(&reply);
@@ -187,7 +189,7 @@ async fn messages_that_no_call_waits_for_are_counted_and_ignored() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_of_another_method_is_the_nodes_error() {
+async fn reply_with_the_wrong_method_fails_its_call() {
     let mut pair = Pair::new().await;
     for method in ["proto.Storage.ReadQC", "/proto.Storage/ReadRPC", ""] {
         let (call, request) = pair.call().await;
@@ -205,7 +207,7 @@ async fn a_reply_of_another_method_is_the_nodes_error() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_whose_payload_does_not_decode_is_the_nodes_error() {
+async fn undecodable_payload_fails_its_call() {
     let mut pair = Pair::new().await;
     let (call, request) = pair.call().await;
     pair.stream.reply(&Message {
@@ -219,7 +221,7 @@ async fn a_reply_whose_payload_does_not_decode_is_the_nodes_error() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_a_stream_that_the_node_ended_the_next_call_opens_another_one() {
+async fn next_call_reopens_a_closed_stream() {
     let mut pair = Pair::new().await;
     let (answered, request) = pair.call().await;
     pair.stream
@@ -247,7 +249,7 @@ async fn a_stream_that_the_node_ends_without_an_error_fails_its_calls() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reply_with_too_much_metadata_is_the_nodes_error() {
+async fn reply_with_oversized_metadata_fails_its_call() {
     let mut pair = Pair::new().await;
     let (call, request) = pair.call().await;
     let reply = Message::reply_to(&request).with(&value("v"));

@@ -1,4 +1,4 @@
-//! `docs/wire.md` shows what is sent.
+//! Checks the example in `docs/wire.md` against the bytes on the wire.
 
 use gorums_runtime::Transport;
 use prost::bytes::Bytes;
@@ -19,9 +19,9 @@ pub(crate) struct Example {
     failure: Bytes,
     cancel: Bytes,
     end: Bytes,
-    /// A call of a server.
+    /// A call from the server to the client.
     pub(crate) call: Bytes,
-    /// The client's reply to that.
+    /// The client's reply to `call`.
     pub(crate) answer: Bytes,
 }
 
@@ -59,7 +59,7 @@ impl Example {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_documented_replies_are_what_a_server_sends() {
+async fn server_sends_the_documented_replies() {
     let example = Example::read();
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
@@ -90,7 +90,7 @@ async fn the_documented_replies_are_what_a_server_sends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_documented_requests_are_what_a_client_sends() {
+async fn client_sends_the_documented_requests() {
     let example = Example::read();
     let network = Network::new(Transport::NodeStream);
     let mut node = RawNode::serve(&network, 1, Kind::Extended);

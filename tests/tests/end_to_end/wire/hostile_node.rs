@@ -1,4 +1,4 @@
-//! Our client and a node that misbehaves: it counts as one node, and leaves nothing behind.
+//! The client with a misbehaving node, which must count only once and leak no resources.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::wire::message::Message;
 use crate::wire::raw_server::{Kind, RawNode, RawStream};
 use crate::wire::{key, storage, value};
 
-/// Nodes that answer as the test says, and their client.
+/// Starts test-controlled nodes and their client.
 async fn nodes(kind: Kind, count: u8) -> (Vec<RawNode>, Manager, StorageConfiguration) {
     let network = Network::new(Transport::NodeStream);
     let serve = |number| RawNode::serve(&network, number, kind);
@@ -26,7 +26,7 @@ async fn nodes(kind: Kind, count: u8) -> (Vec<RawNode>, Manager, StorageConfigur
     (nodes, manager, storage)
 }
 
-/// The streams to the nodes, each with its request.
+/// Accepts a stream at each node and reads its first request.
 async fn asked(nodes: &mut [RawNode]) -> Vec<(RawStream, Bytes)> {
     let mut asked = Vec::new();
     for node in nodes {
@@ -46,7 +46,7 @@ fn garbage(request: &Bytes) -> Message {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_sends_garbage_again_and_again_is_one_failed_node() {
+async fn repeated_garbage_counts_as_one_node_failure() {
     let (mut nodes, _manager, storage) = nodes(Kind::Extended, 4).await;
     let call = storage.read_correctable(key("k"));
     let reading = tokio::spawn(async { call.threshold(3).await });
@@ -98,7 +98,7 @@ async fn a_refusal_of_a_one_way_message_is_reported_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn streams_that_a_node_ends_leave_nothing() {
+async fn streams_closed_by_the_node_leak_no_tasks() {
     let network = Network::new(Transport::NodeStream);
     let mut node = RawNode::serve(&network, 1, Kind::Extended);
     let no_delay = Backoff::new(Duration::ZERO, Duration::ZERO);
@@ -106,7 +106,7 @@ async fn streams_that_a_node_ends_leave_nothing() {
     let manager = builder.connect_lazy().await.expect("a manager");
     let storage = StorageConfiguration::new(manager.configuration());
     let mut tasks = Vec::new();
-    // It ends its side, but does not reset the stream.
+    // The node closes its side but does not reset the stream.
     let mut ended = Vec::new();
     for _ in 0..100 {
         let call = storage.read_qc(key("k"));
@@ -124,7 +124,7 @@ async fn streams_that_a_node_ends_leave_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_names_itself_and_numbers_its_streams() {
+async fn client_sends_its_id_and_increasing_stream_numbers() {
     let (mut nodes, _manager, storage) = nodes(Kind::Extended, 2).await;
     let mut numbers = Vec::new();
     let mut names = Vec::new();
@@ -143,7 +143,7 @@ async fn a_client_names_itself_and_numbers_its_streams() {
         settle().await;
     }
     assert!(names[0].len() == 32 && names[0].bytes().all(|digit| digit.is_ascii_hexdigit()));
-    // The names differ by node, so that no node can impersonate the client at another.
+    // The client id differs per node, so that no node can impersonate the client at another.
     let [to_first, to_second, again_to_first, again_to_second] = &names[..] else {
         panic!("there are four streams");
     };
@@ -159,7 +159,7 @@ async fn a_client_names_itself_and_numbers_its_streams() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_agreed_to_keep_its_stream_alive_and_does_not_is_given_up() {
+async fn missed_keepalives_fail_the_stream() {
     let network = Network::new(Transport::NodeStream);
     let mut nodes = [RawNode::serve(&network, 1, Kind::KeepsAlive)];
     let (manager, storage) = storage(&network, 1).await;
@@ -168,7 +168,7 @@ async fn a_node_that_agreed_to_keep_its_stream_alive_and_does_not_is_given_up() 
     let call = node.read_rpc(key("k"));
     let reading = tokio::spawn(async { call.await });
     let (mut stream, _request) = asked(&mut nodes).await.remove(0);
-    // It waits while the node sends something.
+    // The call stays pending as long as keepalives arrive.
     let alive = Message::default().entry("gorums-keep-alive", "");
     for _ in 0..10 {
         tokio::time::sleep(Duration::from_secs(5)).await;
@@ -182,7 +182,7 @@ async fn a_node_that_agreed_to_keep_its_stream_alive_and_does_not_is_given_up() 
     assert_eq!(start.elapsed().as_secs(), 50 + 15);
     assert_eq!(manager.ignored_replies(), 0);
 
-    // Another stream on the same connection would be silent as well.
+    // The client must reconnect, because a new stream on the same connection would be silent too.
     assert_eq!(network.connections(), 1);
     let call = node.read_rpc(key("k"));
     let reading = tokio::spawn(async { call.await });
@@ -194,18 +194,18 @@ async fn a_node_that_agreed_to_keep_its_stream_alive_and_does_not_is_given_up() 
     drop(stream);
     settle().await;
 
-    // Like a stopped process, it now accepts connections and sends nothing.
+    // Like a suspended process, the node now accepts connections but sends nothing.
     network.stick(1);
     settle().await;
     let start = Instant::now();
     let error = node.read_rpc(key("k")).await.expect_err("silence");
     assert_eq!(error.code(), Code::Unavailable);
-    // It is not connected within that time.
+    // The connect timeout expires.
     assert_eq!(start.elapsed().as_secs(), 5);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_has_not_agreed_may_be_silent_for_an_hour() {
+async fn silence_is_tolerated_without_negotiated_keepalive() {
     for kind in [Kind::Go, Kind::Extended] {
         let (mut nodes, _manager, storage) = nodes(kind, 1).await;
         let node = storage.node(NodeId::new(1)).expect("a node");
@@ -220,7 +220,7 @@ async fn a_node_that_has_not_agreed_may_be_silent_for_an_hour() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_says_nothing_before_its_first_reply_is_connected_while_it_is_idle() {
+async fn idle_go_node_is_connected_before_it_sends_headers() {
     let network = Network::new(Transport::NodeStream);
     let mut node = RawNode::serve(&network, 1, Kind::Go);
     let manager = network.manager(1).keep_connected().connect_lazy().await;
@@ -243,7 +243,7 @@ async fn a_node_that_says_nothing_before_its_first_reply_is_connected_while_it_i
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_was_stopped_reads_what_came_meanwhile_before_it_gives_a_node_up() {
+async fn suspended_client_reads_pending_data_before_a_keepalive_timeout() {
     let (mut nodes, _manager, storage) = nodes(Kind::KeepsAlive, 1).await;
     let node = storage.node(NodeId::new(1)).expect("a node");
     let call = node.read_rpc(key("k"));

@@ -52,7 +52,7 @@ impl Message {
         }
     }
 
-    /// The same message with this payload.
+    /// Sets the payload.
     pub(crate) fn with(self, payload: &impl prost::Message) -> Self {
         Self {
             payload: payload.encode_to_vec().into(),
@@ -60,7 +60,7 @@ impl Message {
         }
     }
 
-    /// The same message with this status.
+    /// Sets the status.
     pub(crate) fn failed(self, code: i32, message: &str) -> Self {
         let message = message.to_string();
         Self {
@@ -69,7 +69,7 @@ impl Message {
         }
     }
 
-    /// The same message with one more entry.
+    /// Appends a metadata entry.
     pub(crate) fn entry(mut self, key: &str, value: &str) -> Self {
         self.entry.push(MetadataEntry {
             key: key.to_string(),
@@ -78,7 +78,7 @@ impl Message {
         self
     }
 
-    /// The encoded message.
+    /// Encodes the message.
     pub(crate) fn bytes(&self) -> Bytes {
         self.encode_to_vec().into()
     }
@@ -93,7 +93,7 @@ pub(crate) fn request(number: u64, method: &str) -> Message {
     }
 }
 
-/// The message that withdraws the call with this number.
+/// Returns the message that cancels call `number`.
 pub(crate) fn cancel(number: u64) -> Message {
     let message = Message {
         message_seq_no: number,

@@ -1,7 +1,7 @@
 //! The bytes on node streams.
 //!
-//! The messages of Gorums in Go were recorded from it (relab/gorums 3241d25b, service `proto.Storage`). They are in
-//! hex, without gRPC's prefix of 5 bytes.
+//! The reference messages were recorded from the Go implementation (relab/gorums 3241d25b, service
+//! `proto.Storage`). They are written in hex, without the 5-byte gRPC prefix.
 
 mod bytes;
 mod client;
@@ -27,7 +27,7 @@ use tests::golden::proto::storage_gorums::StorageConfiguration;
 use tests::golden::proto::{ReadRequest, ReadResponse};
 use tests::network::Network;
 
-/// The storage service on the replicas 1 to `replicas` of `network`.
+/// Returns a manager and a storage stub for the replicas `1..=replicas`.
 async fn storage(network: &Network, replicas: u8) -> (Manager, StorageConfiguration) {
     let manager = network.manager(replicas).connect_lazy().await;
     let manager = manager.expect("a manager");

@@ -29,7 +29,7 @@ pub(crate) struct RawClient {
 }
 
 impl RawClient {
-    /// A stream to the first of the replicas with these headers.
+    /// Opens a stream to the first replica.
     pub(crate) async fn open(
         replicas: &Replicas,
         headers: &[(&'static str, &str)],
@@ -38,7 +38,7 @@ impl RawClient {
         Self::open_to(&node.expect("a replica"), headers).await
     }
 
-    /// A stream to a node with these headers.
+    /// Opens a stream to `node`.
     pub(crate) async fn open_to(
         node: &Node,
         headers: &[(&'static str, &str)],
@@ -52,7 +52,7 @@ impl RawClient {
         })
     }
 
-    /// The same with these requests.
+    /// Opens a stream to `node` that sends `requests`.
     pub(crate) async fn open_with(
         node: &Node,
         headers: &[(&'static str, &str)],
@@ -84,17 +84,17 @@ impl RawClient {
         requests.send(message.into()).expect("the stream is open");
     }
 
-    /// Sends the message that is in hex in `text`.
+    /// Sends a hex-encoded message.
     pub(crate) fn send_hex(&self, text: &str) {
         self.send(hex(text));
     }
 
-    /// Ends the requests.
+    /// Half-closes the stream.
     pub(crate) fn half_close(&mut self) {
         self.requests = None;
     }
 
-    /// The next reply.
+    /// Waits for the next reply.
     pub(crate) async fn reply(&mut self) -> Bytes {
         let reply = soon("a reply", self.replies.next()).await;
         reply
@@ -102,14 +102,14 @@ impl RawClient {
             .expect("the stream goes on")
     }
 
-    /// Whether no reply comes for `time`, and the stream does not end.
+    /// Returns whether the stream stays open and silent for `time`.
     pub(crate) async fn is_silent_for(&mut self, time: Duration) -> bool {
         tokio::time::timeout(time, self.replies.next())
             .await
             .is_err()
     }
 
-    /// How the stream ends, without a further reply.
+    /// Waits for the final status. Panics if another reply arrives first.
     pub(crate) async fn end(mut self) -> Result<(), Status> {
         match soon("the end of the stream", self.replies.next()).await {
             Some(Ok(reply)) => panic!("one more reply: {reply:?}"),

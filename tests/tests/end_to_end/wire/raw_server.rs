@@ -23,11 +23,11 @@ use crate::wire::message::Message;
 /// The kind of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Like one in Go: it announces nothing, and sends the headers with its first message.
+    /// Behaves like Go: announces no extensions and sends headers only with its first message.
     Go,
-    /// One that announces the extensions at once.
+    /// Announces the extensions immediately.
     Extended,
-    /// One that also agrees to keep its stream alive every 5 seconds.
+    /// Also agrees to a keepalive interval of 5 seconds.
     KeepsAlive,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct RawStream {
     pub(crate) headers: MetadataMap,
     requests: Streaming<Bytes>,
     replies: mpsc::UnboundedSender<Result<Bytes, Status>>,
-    /// None once the response has begun.
+    /// Triggers the response headers. `None` once they are sent.
     begin: Option<oneshot::Sender<()>>,
 }
 
@@ -55,7 +55,7 @@ impl RawNode {
         Self(streams)
     }
 
-    /// The next stream that is opened.
+    /// Accepts the next stream.
     pub(crate) async fn stream(&mut self) -> RawStream {
         soon("a stream to the node", self.0.recv())
             .await
@@ -64,7 +64,7 @@ impl RawNode {
 }
 
 impl RawStream {
-    /// The next message.
+    /// Waits for the next message.
     pub(crate) async fn request(&mut self) -> Bytes {
         let request = soon("a message from the client", self.requests.next()).await;
         request

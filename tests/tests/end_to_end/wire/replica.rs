@@ -12,14 +12,14 @@ use tests::replica::Gate;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-/// A storage. Some keys make a read special:
+/// A storage replica. Reads of these keys have special behaviour:
 ///
 /// * `hold` waits for the gate,
-/// * `wait` is released, and waits until it is cancelled,
-/// * `release and hold` is released, and waits for the gate,
-/// * `stay` waits until it is cancelled, without being released,
+/// * `wait` releases the dispatch slot and waits for cancellation,
+/// * `release and hold` releases the dispatch slot and waits for the gate,
+/// * `stay` holds the dispatch slot and waits for cancellation,
 /// * `fail` fails,
-/// * `context` and `metadata` report what the handler knows of its call.
+/// * `context` and `metadata` report the handler's context.
 #[derive(Clone, Debug)]
 pub(crate) struct Replica {
     values: Arc<Mutex<HashMap<String, WriteRequest>>>,
@@ -33,22 +33,22 @@ pub(crate) type Events = tests::waiting::Events<String>;
 impl Replica {
     /// A replica with nothing stored, and its events.
     pub(crate) fn new() -> (Self, Events) {
-        let (events, told) = Events::channel();
+        let (events, receiver) = Events::channel();
         let replica = Self {
             values: Arc::default(),
             gate: Gate::closed(),
             events,
         };
-        (replica, told)
+        (replica, receiver)
     }
 
-    /// Starts it.
+    /// Serves the replica in memory.
     pub(crate) async fn start(&self) -> Replicas {
         let started = replicas(1, |_| StorageReplicaServer::new(self.clone())).await;
         started.expect("a replica")
     }
 
-    fn tell(&self, event: impl Into<String>) {
+    fn report(&self, event: impl Into<String>) {
         // The test may have ended.
         let _ = self.events.send(event.into());
     }
@@ -56,30 +56,30 @@ impl Replica {
     async fn read(&self, ctx: &Context, key: &str) -> Result<ReadResponse, Status> {
         match key {
             "hold" => {
-                self.tell("holding");
+                self.report("holding");
                 self.gate.pass().await;
             }
             "wait" => {
                 ctx.release();
-                self.tell("waiting");
+                self.report("waiting");
                 ctx.cancelled().await;
-                self.tell("cancelled");
+                self.report("cancelled");
             }
             "release and hold" => {
                 ctx.release();
-                self.tell("holding");
+                self.report("holding");
                 self.gate.pass().await;
             }
-            "metadata" => self.tell(format!("{:?}", ctx.metadata())),
+            "metadata" => self.report(format!("{:?}", ctx.metadata())),
             "stay" => {
-                self.tell("staying");
+                self.report("staying");
                 ctx.cancelled().await;
-                self.tell("cancelled");
+                self.report("cancelled");
             }
             "fail" => return Err(Status::aborted("as asked")),
             "context" => {
                 let trace = ctx.metadata().get("trace");
-                self.tell(format!("{trace:?} {:?}", ctx.remaining()));
+                self.report(format!("{trace:?} {:?}", ctx.remaining()));
             }
             _ => {}
         }
@@ -94,7 +94,7 @@ impl Replica {
         })
     }
 
-    /// Stores what is newer than what is stored.
+    /// Stores the value if it is newer than the current one.
     pub(crate) fn write(&self, request: WriteRequest) -> WriteResponse {
         let age = |time: Option<Timestamp>| time.map(|time| (time.seconds, time.nanos));
         let mut values = self.values.lock().expect("not poisoned");
@@ -133,17 +133,17 @@ impl StorageReplica for Replica {
         replies.send(crate::wire::value("first")).await?;
         let last = self.read(ctx, &request.key).await?;
         let sent = replies.send(last).await;
-        self.tell(format!("sent: {}", sent.is_ok()));
+        self.report(format!("sent: {}", sent.is_ok()));
         sent
     }
 
     async fn write_unicast(&self, _: &Context, request: WriteRequest) {
-        self.tell(format!("unicast {}", request.value));
+        self.report(format!("unicast {}", request.value));
         self.write(request);
     }
 
     async fn write_multicast(&self, _: &Context, request: WriteRequest) {
-        self.tell(format!("multicast {}", request.value));
+        self.report(format!("multicast {}", request.value));
         self.write(request);
     }
 }

@@ -23,7 +23,7 @@ use crate::wire::replica::Replica;
 /// The header of a client that accepts calls.
 const ACCEPTS_CALLS: (&str, &str) = ("gorums-node-id", "0");
 
-/// A server that calls its clients, and a client of it that does only what the test says.
+/// Starts a server that can call its clients, and connects a raw client to it.
 async fn server_and_client(
     network: &Network,
     headers: &[(&'static str, &str)],
@@ -45,7 +45,7 @@ async fn storage(clients: &Clients) -> StorageConfiguration {
     StorageConfiguration::new(clients.configuration())
 }
 
-/// The replica, once it has what the example reads.
+/// Stores the value that the documented example reads.
 fn with_the_example(replica: Replica) -> StorageReplicaServer {
     replica.write(WriteRequest {
         key: "k".to_string(),
@@ -59,7 +59,7 @@ fn with_the_example(replica: Replica) -> StorageReplicaServer {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_calls_a_client_as_documented_and_takes_the_documented_reply() {
+async fn reverse_call_matches_the_documented_bytes() {
     let example = Example::read();
     let network = Network::new(Transport::NodeStream);
     let (clients, mut client) = server_and_client(&network, &[ACCEPTS_CALLS]).await;
@@ -72,7 +72,7 @@ async fn a_server_calls_a_client_as_documented_and_takes_the_documented_reply() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_cancels_a_call_at_a_client_with_the_extensions_only() {
+async fn reverse_cancel_is_only_sent_with_extensions() {
     for is_extended in [true, false] {
         let network = Network::new(Transport::NodeStream);
         let headers = [ACCEPTS_CALLS, ("gorums-ext", "1")];
@@ -118,14 +118,14 @@ async fn a_reply_that_is_too_large_fails_its_call_only() {
     assert_eq!(read.expect("a reply").value, "v");
 }
 
-/// Lets the node call the client, as documented.
+/// Sends the documented call to the client and checks its reply.
 async fn is_answered(mut stream: RawStream, example: &Example) {
     stream.reply_bytes(example.call.clone());
     assert_eq!(stream.request().await, example.answer);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_serves_says_so_and_answers_as_documented() {
+async fn serving_client_announces_itself_and_replies_as_documented() {
     let example = Example::read();
     let network = Network::new(Transport::NodeStream);
     let mut node = RawNode::serve(&network, 1, Kind::Go);
@@ -156,7 +156,7 @@ async fn a_member_answers_on_the_streams_that_it_has_opened_with_its_id() {
     is_answered(stream, &example).await;
 }
 
-/// Tells how many members a handler can call.
+/// Replies with the size of the context's configuration.
 struct Sizes;
 
 impl PingerReplica for Sizes {
@@ -174,7 +174,7 @@ impl PingerReplica for Sizes {
 }
 
 #[tokio::test]
-async fn a_handler_knows_the_members_when_one_calls_on_the_stream_that_was_opened_to_it() {
+async fn reverse_call_context_exposes_the_members() {
     let network = Network::new(Transport::NodeStream);
     let mut node = RawNode::serve(&network, 2, Kind::Go);
     let members = [(1, Network::address(1)), (2, Network::address(2))];
@@ -240,7 +240,7 @@ async fn a_call_of_an_unknown_method_and_one_that_is_too_large_are_refused() {
 }
 
 #[tokio::test]
-async fn a_member_that_has_stopped_refuses_the_calls_of_nodes_while_its_handlers_end() {
+async fn stopping_member_rejects_reverse_calls_while_draining() {
     let example = Example::read();
     let network = Network::new(Transport::NodeStream);
     let mut node = RawNode::serve(&network, 2, Kind::Go);

@@ -12,11 +12,11 @@ use crate::wire::{key, value};
 
 /// The answer to a recorded request.
 enum Answer {
-    /// With exactly this.
+    /// Exactly these bytes.
     Reply(&'static str),
-    /// With the request's number and method, this code, and any text.
+    /// A failure with the request's id and method, this code and any message.
     Failure(Code),
-    /// Not at all.
+    /// No reply.
     Nothing,
 }
 use Answer::{Failure, Nothing, Reply};
@@ -145,7 +145,7 @@ async fn requests_are_answered_as_go_answers_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_requests_at_once_are_answered_in_their_order() {
+async fn pipelined_requests_are_answered_in_order() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &[]).await.expect("a stream");
@@ -162,7 +162,7 @@ async fn all_requests_at_once_are_answered_in_their_order() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn streamed_replies_have_one_number_and_no_end_for_a_client_of_go() {
+async fn go_client_gets_streamed_replies_without_an_end_marker() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &[]).await.expect("a stream");
@@ -186,7 +186,7 @@ async fn streamed_replies_have_one_number_and_no_end_for_a_client_of_go() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_of_replies_that_fails_ends_with_the_status_alone() {
+async fn failed_reply_stream_ends_with_only_a_status() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &[]).await.expect("a stream");
@@ -219,12 +219,12 @@ async fn a_handlers_error_is_a_status_without_a_payload() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn fields_that_are_unknown_and_in_any_order_are_passed_over() {
+async fn unknown_fields_are_skipped_and_order_is_ignored() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &[]).await.expect("a stream");
-    // The payload, the field 6 (a number), the method, the field 15 (bytes), and the number 1. In the payload, too,
-    // there is a field 15.
+    // In order: the payload, unknown field 6 (varint), the method, unknown field 15 (bytes) and
+    // call id 1. The payload also has an unknown field 15.
     client.send_hex(
         "2a080a016b7a03010203306312\
          1470726f746f2e53746f726167652e5265616451437a02abcd0801",
@@ -236,7 +236,7 @@ async fn fields_that_are_unknown_and_in_any_order_are_passed_over() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_number_that_two_requests_have_at_once_is_answered_twice() {
+async fn requests_with_the_same_id_are_both_answered() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &[]).await.expect("a stream");
@@ -282,7 +282,7 @@ async fn an_envelope_that_does_not_decode_ends_the_stream() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn handlers_finish_after_a_half_close_and_the_stream_ends_well() {
+async fn half_close_finishes_handlers_and_ends_with_ok() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &[]).await.expect("a stream");
@@ -303,7 +303,7 @@ async fn handlers_finish_after_a_half_close_and_the_stream_ends_well() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_method_that_is_unknown_holds_up_no_request_behind_it() {
+async fn unknown_method_does_not_block_later_requests() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &[]).await.expect("a stream");
@@ -326,7 +326,7 @@ async fn a_method_that_is_unknown_holds_up_no_request_behind_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_text_of_a_failure_does_not_grow_with_the_name_of_an_unknown_method() {
+async fn unknown_method_name_is_truncated_in_the_error() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &[]).await.expect("a stream");

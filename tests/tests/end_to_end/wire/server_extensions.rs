@@ -1,4 +1,5 @@
-//! Our server and the extensions: for clients that announce them, and for others.
+//! The server's use of protocol extensions, with clients that announce them and clients that do
+//! not.
 
 use gorums_runtime::server::Router;
 use gorums_runtime::testing::replicas;
@@ -13,7 +14,7 @@ use crate::wire::replica::Replica;
 use crate::wire::{key, value};
 
 #[tokio::test(start_paused = true)]
-async fn the_extensions_are_announced_at_once_to_those_who_announce_them_and_to_nobody_else() {
+async fn extensions_are_announced_only_if_the_client_announces_them() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
     let go = RawClient::open(&replicas, &[]).await.expect("a stream");
@@ -59,7 +60,7 @@ async fn a_stream_of_replies_that_fails_ends_with_a_marker_and_the_status() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_of_replies_that_does_not_begin_ends_with_a_marker_and_the_status() {
+async fn rejected_streaming_call_ends_with_a_marker_and_the_status() {
     let (replica, _events) = Replica::new();
     let replicas = replicas(1, |_| {
         Router::from(StorageReplicaServer::new(replica.clone())).max_message_size(8)
@@ -76,7 +77,7 @@ async fn a_stream_of_replies_that_does_not_begin_ends_with_a_marker_and_the_stat
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_is_withdrawn_is_cancelled_and_not_answered() {
+async fn cancel_reaches_the_handler_and_suppresses_the_reply() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &EXTENDED)
@@ -103,7 +104,7 @@ async fn a_call_that_is_withdrawn_is_cancelled_and_not_answered() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_is_withdrawn_before_its_turn_is_not_handled() {
+async fn call_cancelled_while_queued_is_not_handled() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &EXTENDED)
@@ -122,7 +123,7 @@ async fn a_call_that_is_withdrawn_before_its_turn_is_not_handled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_withdrawal_of_a_number_that_is_unknown_is_ignored() {
+async fn cancel_for_an_unknown_id_is_ignored() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &EXTENDED)
@@ -137,7 +138,7 @@ async fn a_withdrawal_of_a_number_that_is_unknown_is_ignored() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_withdrawal_by_a_client_that_announced_nothing_is_a_request_without_a_method() {
+async fn cancel_without_extensions_is_an_unknown_method() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &[]).await.expect("a stream");

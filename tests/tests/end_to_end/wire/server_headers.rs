@@ -13,12 +13,12 @@ const NODE_ID: &str = "gorums-node-id";
 const READ: &str = "0801121470726f746f2e53746f726167652e5265616451432a030a016b";
 const READ_REPLY: &str = "0801121470726f746f2e53746f726167652e526561645143";
 
-/// The same with bit 63 in the number.
+/// [`READ`] and its reply with a call id that has bit 63 set.
 const BIT_63: &str = "0885808080808080808001121470726f746f2e53746f726167652e5265616451432a030a016b";
 const BIT_63_REPLY: &str = "0885808080808080808001121470726f746f2e53746f726167652e526561645143";
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_accepts_calls_sends_replies_with_bit_63_which_are_not_answered() {
+async fn bit_63_marks_replies_from_a_client_that_accepts_calls() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
     let headers = [(NODE_ID, "0")];
@@ -49,7 +49,7 @@ async fn a_peer_that_is_unknown_is_a_plain_client() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_id_that_is_no_number_is_refused_by_its_name() {
+async fn malformed_node_id_is_rejected_with_the_header_name() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
     for id in ["", "x", "-1", "1.5", "4294967296", "1 2"] {

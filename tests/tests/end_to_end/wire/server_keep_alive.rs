@@ -17,9 +17,9 @@ use crate::wire::replica::Replica;
 
 const KEEP_ALIVE: &str = "gorums-keep-alive";
 
-const EVERY: Duration = Duration::from_secs(5);
+const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The message that shows that a stream is alive: an entry with the key "gorums-keep-alive", and no value.
+/// Returns the keepalive message: an entry with the key "gorums-keep-alive" and no value.
 fn alive() -> Bytes {
     hex("22130a11676f72756d732d6b6565702d616c697665")
 }
@@ -33,7 +33,7 @@ async fn open(replicas: &Replicas) -> RawClient {
 async fn is_alive_after(client: &mut RawClient, time: Duration) {
     let begin = Instant::now();
     assert_eq!(client.reply().await, alive());
-    // A timer is exact to a millisecond.
+    // Timers have a resolution of one millisecond.
     let waited = begin.elapsed();
     assert!(
         time <= waited && waited <= time + Duration::from_millis(2),
@@ -42,10 +42,10 @@ async fn is_alive_after(client: &mut RawClient, time: Duration) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_interval_that_is_kept_is_told_at_once() {
+async fn response_headers_contain_the_clamped_interval() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
-    for (asked, kept) in [
+    for (requested, clamped) in [
         ("5000m", "5000m"),
         ("5S", "5000m"),
         ("1500500u", "1500m"),
@@ -56,53 +56,64 @@ async fn the_interval_that_is_kept_is_told_at_once() {
         ("61M", "3600000m"),
         ("99999999H", "3600000m"),
     ] {
-        let headers = [(KEEP_ALIVE, asked)];
+        let headers = [(KEEP_ALIVE, requested)];
         let client = RawClient::open(&replicas, &headers).await;
         let client = client.expect("a stream");
-        let told = client.headers.get(KEEP_ALIVE).expect("it is kept");
-        assert_eq!(told, kept, "{asked}");
+        let announced = client.headers.get(KEEP_ALIVE).expect("it is kept");
+        assert_eq!(announced, clamped, "{requested}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_interval_that_is_malformed_is_refused_by_its_header() {
+async fn malformed_interval_is_rejected_with_the_header_name() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
-    for asked in ["", "5", "m", "-5m", "5 m", "123456789m", "5x"] {
-        let refused = RawClient::open(&replicas, &[(KEEP_ALIVE, asked)]).await;
+    for requested in ["", "5", "m", "-5m", "5 m", "123456789m", "5x"] {
+        let refused = RawClient::open(&replicas, &[(KEEP_ALIVE, requested)]).await;
         let status = refused.expect_err("no interval");
-        assert_eq!(status.code(), Code::InvalidArgument, "{asked:?}: {status}");
-        assert!(status.message().contains(KEEP_ALIVE), "{asked:?}: {status}");
+        assert_eq!(
+            status.code(),
+            Code::InvalidArgument,
+            "{requested:?}: {status}"
+        );
+        assert!(
+            status.message().contains(KEEP_ALIVE),
+            "{requested:?}: {status}"
+        );
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_is_idle_shows_that_it_is_alive_in_each_interval() {
+async fn idle_stream_sends_a_keepalive_each_interval() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = open(&replicas).await;
     for _ in 0..100 {
-        is_alive_after(&mut client, EVERY).await;
+        is_alive_after(&mut client, INTERVAL).await;
     }
     client.half_close();
     client.end().await.expect("the stream ends well");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_has_sent_a_reply_shows_that_it_is_alive_an_interval_later() {
+async fn reply_resets_the_keepalive_timer() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = open(&replicas).await;
     for _ in 0..10 {
-        assert!(client.is_silent_for(EVERY - Duration::from_secs(1)).await);
+        assert!(
+            client
+                .is_silent_for(INTERVAL - Duration::from_secs(1))
+                .await
+        );
         client.send(request(1, "ReadQC").bytes());
         assert_eq!(client.reply().await, request(1, "ReadQC").bytes());
     }
-    is_alive_after(&mut client, EVERY).await;
+    is_alive_after(&mut client, INTERVAL).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_whose_client_does_not_ask_shows_nothing() {
+async fn keepalives_are_only_sent_on_request() {
     let (replica, _events) = Replica::new();
     let replicas = replica.start().await;
     let headers = [("gorums-ext", "1")];
@@ -118,7 +129,7 @@ async fn a_stream_whose_client_does_not_ask_shows_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_long_handler_and_a_full_backlog_do_not_keep_a_stream_from_showing_that_it_is_alive() {
+async fn keepalives_continue_despite_a_slow_handler_and_a_full_backlog() {
     let (replica, mut events) = Replica::new();
     let limits = StreamLimits::new().backlog(1, 1);
     let router = || Router::new().add_replica(StorageReplicaServer::new(replica.clone()));
@@ -129,7 +140,7 @@ async fn a_long_handler_and_a_full_backlog_do_not_keep_a_stream_from_showing_tha
         client.send(request(number, "ReadQC").with(&key("hold")).bytes());
     }
     for _ in 0..3 {
-        is_alive_after(&mut client, EVERY).await;
+        is_alive_after(&mut client, INTERVAL).await;
     }
     assert_eq!(events.next().await, "holding");
     assert!(events.past().is_empty(), "a second handler was started");
@@ -137,11 +148,11 @@ async fn a_long_handler_and_a_full_backlog_do_not_keep_a_stream_from_showing_tha
     for number in 1..=100 {
         assert_eq!(client.reply().await, request(number, "ReadQC").bytes());
     }
-    is_alive_after(&mut client, EVERY).await;
+    is_alive_after(&mut client, INTERVAL).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_waits_for_an_older_one_shows_that_it_is_alive() {
+async fn keepalives_continue_while_waiting_for_an_older_stream() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let headers = |stream: &'static str| {
@@ -156,7 +167,7 @@ async fn a_stream_that_waits_for_an_older_one_shows_that_it_is_alive() {
     let mut newer = newer.expect("a stream");
     newer.send(request(2, "ReadQC").bytes());
     for _ in 0..3 {
-        is_alive_after(&mut newer, EVERY).await;
+        is_alive_after(&mut newer, INTERVAL).await;
     }
     replica.gate.open();
     assert_eq!(newer.reply().await, request(2, "ReadQC").bytes());

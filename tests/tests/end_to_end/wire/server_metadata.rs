@@ -1,4 +1,4 @@
-//! Our server and the metadata of requests.
+//! The server's limits on request metadata.
 
 use gorums_runtime::server::StreamLimits;
 use tonic::Code;
@@ -17,13 +17,13 @@ fn with_entries(number: u64, method: &str, entries: usize) -> Message {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_with_too_many_entries_is_refused_and_its_stream_goes_on() {
+async fn too_many_metadata_entries_fail_only_their_request() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = RawClient::open(&replicas, &[]).await.expect("a stream");
     for (method, entries) in [
         ("ReadQC", StreamLimits::METADATA_ENTRIES + 1),
-        // A header map has no room for these.
+        // More than a `HeaderMap` can hold.
         ("ReadQC", 25_000),
         ("WriteMulticast", 25_000),
         ("Nope", 25_000),
@@ -42,14 +42,14 @@ async fn a_request_with_too_many_entries_is_refused_and_its_stream_goes_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_with_entries_of_too_many_bytes_is_refused_and_its_stream_goes_on() {
+async fn too_many_metadata_bytes_fail_only_their_request() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let client = RawClient::open(&replicas, &EXTENDED).await;
     let mut client = client.expect("a stream");
-    // The key and the value take one byte each for the field, and one and three for the lengths.
-    let most = StreamLimits::METADATA_BYTES - "trace".len() - 2 - 4;
-    for (number, bytes) in [(1, most + 1), (2, most)] {
+    // The key and the value each have a one-byte tag. Their length prefixes take 1 and 3 bytes.
+    let max = StreamLimits::METADATA_BYTES - "trace".len() - 2 - 4;
+    for (number, bytes) in [(1, max + 1), (2, max)] {
         let read = request(number, "ReadQC").with(&key("k"));
         client.send(read.entry("trace", &"x".repeat(bytes)).bytes());
     }
@@ -57,11 +57,11 @@ async fn a_request_with_entries_of_too_many_bytes_is_refused_and_its_stream_goes
     let status = reply.status.expect("it is refused");
     assert_eq!(status.code, Code::ResourceExhausted as i32);
     assert_eq!(client.reply().await, request(2, "ReadQC").bytes());
-    assert!(events.past().is_empty(), "nothing is told of");
+    assert!(events.past().is_empty(), "unexpected event");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_withdrawal_with_too_many_entries_is_a_withdrawal() {
+async fn cancel_with_too_many_entries_still_cancels() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let client = RawClient::open(&replicas, &EXTENDED).await;

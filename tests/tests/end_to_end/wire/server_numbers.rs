@@ -1,4 +1,4 @@
-//! Our server and clients that use one number for several concurrent calls.
+//! Clients that reuse one call id for concurrent calls.
 
 use tests::settle;
 
@@ -7,7 +7,7 @@ use crate::wire::message::{Message, cancel, request};
 use crate::wire::raw_client::{EXTENDED, RawClient};
 use crate::wire::replica::{Events, Replica};
 
-/// The next `count` events, in the order of their texts.
+/// Waits for `count` events and sorts them.
 async fn next(events: &mut Events, count: usize) -> Vec<String> {
     let mut next = Vec::new();
     for _ in 0..count {
@@ -17,7 +17,7 @@ async fn next(events: &mut Events, count: usize) -> Vec<String> {
     next
 }
 
-/// A client with three running calls that all have the number 5, and that end when they are cancelled.
+/// Starts three calls with id 5 that run until they are cancelled.
 async fn three_calls_of_number_5(
     events: &mut Events,
     replicas: &gorums_runtime::testing::Replicas,
@@ -34,16 +34,16 @@ async fn three_calls_of_number_5(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_withdrawal_reaches_all_calls_of_its_number() {
+async fn cancel_reaches_all_calls_with_its_id() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let mut client = three_calls_of_number_5(&mut events, &replicas).await;
     client.send(request(6, "ReadQC").with(&key("hold")).bytes());
     assert_eq!(next(&mut events, 1).await, ["holding"]);
-    // This one waits for its turn.
+    // This call is queued behind the blocking handler.
     client.send(request(5, "ReadQC").with(&key("context")).bytes());
     client.send(cancel(5).bytes());
-    // And this one comes after the withdrawal.
+    // This call arrives after the cancel, so it is handled.
     client.send(request(5, "ReadQC").bytes());
     assert_eq!(
         next(&mut events, 4).await,
@@ -55,12 +55,12 @@ async fn a_withdrawal_reaches_all_calls_of_its_number() {
     settle().await;
     assert!(
         events.past().is_empty(),
-        "the withdrawn request was handled"
+        "the cancelled request was handled"
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_end_of_a_stream_reaches_all_calls_of_one_number() {
+async fn closing_the_stream_cancels_all_calls_with_the_same_id() {
     let (replica, mut events) = Replica::new();
     let replicas = replica.start().await;
     let client = three_calls_of_number_5(&mut events, &replicas).await;

@@ -1,4 +1,5 @@
-//! Our server handles the requests of a client in order, even when the client opens several streams.
+//! Our server handles the requests of a client in order, even when the client opens several
+//! streams.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -27,7 +28,7 @@ struct Server {
     replica: Replica,
     events: Events,
     network: Network,
-    /// The node, once for each connection.
+    /// One node handle per connection.
     nodes: Vec<Node>,
 }
 
@@ -44,7 +45,7 @@ impl Server {
         }
     }
 
-    /// A stream on its own connection.
+    /// Opens a stream on a new connection.
     async fn open(&mut self, client: &str, stream: &str) -> Result<RawClient, Status> {
         let node = node(self.network.manager(1)).await;
         let opened = RawClient::open_to(&node, &named(client, stream)).await;
@@ -70,7 +71,7 @@ async fn node(builder: ManagerBuilder) -> Node {
     nodes.nodes().last().expect("a node").clone()
 }
 
-/// The headers of a client that names itself.
+/// Returns the headers with the client id and the stream number.
 fn named<'a>(client: &'a str, stream: &'a str) -> [(&'static str, &'a str); 2] {
     [("gorums-client", client), ("gorums-stream", stream)]
 }
@@ -89,8 +90,7 @@ fn write(text: &str) -> Bytes {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_newer_stream_begins_when_the_handler_of_the_older_has_ended_whose_other_requests_are_dropped()
- {
+async fn newer_stream_waits_for_the_running_handler_and_drops_queued_requests() {
     let mut server = Server::start();
     let older = server.open(ALICE, "1").await.expect("a stream");
     older.send(read(1, "hold"));
@@ -107,7 +107,7 @@ async fn a_newer_stream_begins_when_the_handler_of_the_older_has_ended_whose_oth
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_handlers_of_an_older_stream_hear_that_nobody_waits_for_them() {
+async fn superseding_a_stream_cancels_its_handlers() {
     let mut server = Server::start();
     let older = server.open(ALICE, "1").await.expect("a stream");
     older.send(read(1, "wait"));
@@ -122,10 +122,10 @@ async fn the_handlers_of_an_older_stream_hear_that_nobody_waits_for_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handler_that_was_released_holds_up_no_newer_stream_as_it_holds_up_no_request() {
+async fn released_handler_does_not_block_a_newer_stream() {
     let mut server = Server::start();
     let mut older = server.open(ALICE, "1").await.expect("a stream");
-    // It is released, is not cancelled, and waits for a gate.
+    // This handler releases its dispatch slot, ignores cancellation and waits for the gate.
     let read = request(1, "ReadCorrectable").with(&key("release and hold"));
     older.send(read.bytes());
     older.reply().await;
@@ -138,7 +138,7 @@ async fn a_handler_that_was_released_holds_up_no_newer_stream_as_it_holds_up_no_
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_streams_in_quick_succession_the_newest_waits_for_the_handler_of_the_oldest() {
+async fn newest_of_three_streams_waits_for_the_handler_of_the_oldest() {
     let mut server = Server::start();
     let first = server.open(ALICE, "1").await.expect("a stream");
     first.send(read(1, "hold"));
@@ -159,7 +159,7 @@ async fn of_streams_in_quick_succession_the_newest_waits_for_the_handler_of_the_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_waits_for_the_handler_of_one_whose_connection_is_gone() {
+async fn newer_stream_waits_for_the_handler_of_a_disconnected_one() {
     let mut server = Server::start();
     let older = server.open(ALICE, "1").await.expect("a stream");
     older.send(read(1, "hold"));
@@ -175,7 +175,7 @@ async fn a_stream_waits_for_the_handler_of_one_whose_connection_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_is_not_newer_is_refused_and_the_present_one_goes_on() {
+async fn stale_stream_number_is_rejected_without_affecting_the_current_stream() {
     let mut server = Server::start();
     let mut present = server.open(ALICE, "7").await.expect("a stream");
     for stream in ["7", "6", "0"] {
@@ -231,7 +231,7 @@ async fn streams_of_other_clients_do_not_wait() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_waits_takes_no_more_than_its_window() {
+async fn waiting_stream_buffers_at_most_its_window() {
     const REQUESTS: usize = 200;
     let mut server = Server::start();
     let older = server.open(ALICE, "1").await.expect("a stream");
@@ -256,7 +256,7 @@ async fn a_stream_that_waits_takes_no_more_than_its_window() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_waits_ends_with_its_client() {
+async fn waiting_stream_is_dropped_when_its_client_disconnects() {
     let mut server = Server::start();
     let older = server.open(ALICE, "1").await.expect("a stream");
     older.send(read(1, "hold"));
@@ -268,12 +268,12 @@ async fn a_stream_that_waits_ends_with_its_client() {
     settle().await;
     server.replica.gate.open();
     assert!(server.past_events().await.is_empty());
-    // Nothing is left of the two.
+    // The server has forgotten both streams, so number 1 is valid again.
     server.open(ALICE, "1").await.expect("a stream");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_name_or_a_number_that_is_malformed_is_refused_by_its_header() {
+async fn malformed_client_id_or_stream_number_is_rejected_with_the_header_name() {
     let mut server = Server::start();
     let long = "0".repeat(33);
     let upper = ALICE.to_uppercase();
@@ -310,7 +310,7 @@ async fn a_name_or_a_number_that_is_malformed_is_refused_by_its_header() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn handlers_are_not_shown_the_name_of_their_client() {
+async fn client_id_is_hidden_from_handlers() {
     let mut server = Server::start();
     let client = server.open(ALICE, "1").await.expect("a stream");
     client.send(read(1, "metadata"));
@@ -322,7 +322,7 @@ async fn handlers_are_not_shown_the_name_of_their_client() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn servers_of_one_router_do_not_take_each_others_streams_for_older_ones() {
+async fn servers_that_share_a_router_order_streams_independently() {
     let (replica, _events) = Replica::new();
     let router = Router::new().add_replica(StorageReplicaServer::new(replica));
     let network = Network::new(Transport::NodeStream);
@@ -373,7 +373,7 @@ async fn a_stream_that_waits_ends_when_the_server_shuts_down() {
 }
 
 #[tokio::test]
-async fn a_stream_that_waits_may_have_sent_thousands_of_small_requests() {
+async fn waiting_stream_survives_thousands_of_small_frames() {
     let (replica, mut events) = Replica::new();
     let server = gorums_runtime::Server::new(StorageReplicaServer::new(replica.clone()));
     let server = server
@@ -389,7 +389,7 @@ async fn a_stream_that_waits_may_have_sent_thousands_of_small_requests() {
     assert_eq!(events.next().await, "holding");
     let (all_sent, sent) = oneshot::channel();
     let requests = futures::stream::iter(0..5_000).then(async |_| {
-        // So that each has a frame of its own.
+        // Yield so that each request gets its own DATA frame.
         tokio::task::yield_now().await;
         write("")
     });
@@ -406,7 +406,7 @@ async fn a_stream_that_waits_may_have_sent_thousands_of_small_requests() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn requests_of_many_streams_in_quick_succession_are_handled_in_the_order_of_the_streams() {
+async fn requests_are_handled_in_stream_order_across_rapid_reconnects() {
     const STREAMS: usize = 300;
     let mut server = Server::start();
     let mut connections = Vec::new();
