@@ -136,7 +136,7 @@ impl<M: Method> RunningResponses<M> {
             M::DESCRIPTOR,
             configuration.id(),
             configuration.size(),
-            &options,
+            options.timeout,
         );
         if is_withdrawn {
             span.end(CallOutcome::Cancelled);

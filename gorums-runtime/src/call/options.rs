@@ -89,7 +89,7 @@ impl CallOptions {
     pub fn group(self, group: u64) -> Self {
         let mut metadata = MetadataMap::new();
         metadata.insert(GROUP, group.into());
-        self.metadata(metadata)
+        self.with_metadata(metadata)
     }
 
     /// Withdraws a quorum call, once it is decided, from the nodes that have not answered yet.

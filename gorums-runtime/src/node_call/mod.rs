@@ -145,7 +145,7 @@ impl<M: Method> NodeCall<M> {
             stream,
             mut options,
         } = self;
-        let mut span = CallSpan::node_call(M::DESCRIPTOR, &node.info().address(), &options);
+        let mut span = CallSpan::node_call(M::DESCRIPTOR, &node.info().address(), options.timeout);
         let is_upload = stream.is_some();
         let sent = Instant::now();
         let deadline = options.deadline(sent);

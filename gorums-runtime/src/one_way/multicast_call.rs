@@ -40,7 +40,7 @@ impl<M: Method> MulticastCall<M> {
             mut options,
         } = self.0;
         let (id, nodes) = (configuration.id(), configuration.size());
-        let span = CallSpan::multicast(M::DESCRIPTOR, id, nodes, &options);
+        let span = CallSpan::multicast(M::DESCRIPTOR, id, nodes, options.timeout);
         let now = Instant::now();
         let deadline = options.deadline(now);
         let withdrawal = options.withdrawal();

@@ -27,7 +27,7 @@ impl Unicast {
         let deadline = options.deadline(now);
         let withdrawal = options.withdrawal();
         let node = caller.as_node().clone();
-        let span = CallSpan::unicast(M::DESCRIPTOR, &node.info().address(), &options);
+        let span = CallSpan::unicast(M::DESCRIPTOR, &node.info().address(), options.timeout);
         let called = Called {
             configuration: None,
             messages: node.message_options(),

@@ -102,7 +102,7 @@ impl<M: Decide<Q>, Q> FutureState<M, Q> {
     fn start(&mut self, call: QuorumCall<M, Q>) -> Result<(), QuorumCallError> {
         let (configuration, options) = (&call.unsent.configuration, &call.unsent.options);
         let (id, nodes) = (configuration.id(), configuration.size());
-        let mut span = CallSpan::quorum_call(M::DESCRIPTOR, id, nodes, options);
+        let mut span = CallSpan::quorum_call(M::DESCRIPTOR, id, nodes, options.timeout);
         match span.in_scope(|| RunningCall::start(call)) {
             Ok(running) => *self = Self::RunningCall(running, span),
             Err(error) => {

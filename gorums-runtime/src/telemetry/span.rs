@@ -1,11 +1,13 @@
 //! The spans of calls.
 
+use std::time::Duration;
+
 use tonic::Status;
 use tracing::Span;
 use tracing::field::Empty;
 
 use super::TARGET;
-use crate::call::{CallOptions, CallOutcome, MethodDescriptor};
+use crate::call::{CallOutcome, MethodDescriptor};
 use crate::identity::{ConfigurationId, NodeAddress, NodeId};
 use crate::metrics::{code_name, is_error_of_server, is_failure};
 
@@ -15,7 +17,7 @@ pub(crate) struct CallSpan(Span);
 
 /// Creates the span of a call of `$method`, with the fields of its kind of call.
 macro_rules! call_span {
-    ($name:expr, $method:ident, $options:ident, $($field:tt)*) => {
+    ($name:expr, $method:ident, $timeout:ident, $($field:tt)*) => {
         CallSpan(tracing::debug_span!(
             target: TARGET,
             $name,
@@ -25,7 +27,7 @@ macro_rules! call_span {
             rpc.system = "grpc",
             rpc.service = $method.service(),
             rpc.method = $method.full_name(),
-            gorums.deadline = $options.timeout.map(tracing::field::debug),
+            gorums.deadline = $timeout.map(tracing::field::debug),
             gorums.outcome = Empty,
             otel.status_code = Empty,
             "error.type" = Empty,
@@ -41,12 +43,12 @@ macro_rules! span_of_nodes {
             method: MethodDescriptor,
             configuration: ConfigurationId,
             nodes: usize,
-            options: &CallOptions,
+            timeout: Option<Duration>,
         ) -> Self {
             call_span!(
                 stringify!($name),
                 method,
-                options,
+                timeout,
                 gorums.configuration.id = configuration.get(),
                 gorums.nodes = nodes,
             )
@@ -60,12 +62,12 @@ macro_rules! span_of_node {
         pub(crate) fn $name(
             method: MethodDescriptor,
             node: &NodeAddress,
-            options: &CallOptions,
+            timeout: Option<Duration>,
         ) -> Self {
             call_span!(
                 stringify!($name),
                 method,
-                options,
+                timeout,
                 gorums.node.id = node.id.get(),
                 server.address = node.host(),
                 server.port = node.address.port(),
