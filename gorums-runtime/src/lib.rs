@@ -115,6 +115,7 @@ pub mod fuzz;
 mod grpc;
 #[cfg(any(doc, feature = "_guide"))]
 #[cfg_attr(docsrs, doc(auto_cfg = false))]
+#[path = "../guide/mod.rs"]
 pub mod guide;
 mod identity;
 mod manager;

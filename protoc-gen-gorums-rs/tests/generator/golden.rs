@@ -69,7 +69,7 @@ fn services_of_doctests() {
 
 #[test]
 fn services_of_the_guide() {
-    let folder = golden().join("../gorums-runtime/src/guide/example");
+    let folder = golden().join("../gorums-runtime/guide/example");
     for name in ["log", "storage"] {
         let proto = format!("{name}.proto");
         let parameter = parameters(&folder.join(&proto));

@@ -125,7 +125,7 @@ fn every_link_leads_to_a_file_and_a_heading() {
 #[test]
 fn every_proto_in_the_guide_is_part_of_its_service() {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let guide = root().join("gorums-runtime/src/guide");
+    let guide = root().join("gorums-runtime/guide");
     let proto = fs::read_to_string(guide.join("example/storage.proto")).expect("a proto");
     let mut texts = BTreeMap::new();
     read(&guide, &mut texts);

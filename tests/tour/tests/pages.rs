@@ -4,8 +4,8 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 const README: &str = include_str!("../../../README.md");
-const CHAPTER: &str = include_str!("../../../gorums-runtime/src/guide/services.md");
-const REPLICAS: &str = include_str!("../../../gorums-runtime/src/guide/replicas.md");
+const CHAPTER: &str = include_str!("../../../gorums-runtime/guide/services.md");
+const REPLICAS: &str = include_str!("../../../gorums-runtime/guide/replicas.md");
 
 /// The blocks of code in this language.
 fn blocks(page: &'static str, language: &str) -> Vec<&'static str> {
