@@ -98,56 +98,28 @@
 // docs.rs shows which feature an item needs.
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
-mod aggregate_call;
-#[cfg(feature = "_bench")]
-#[doc(hidden)]
-pub mod bench;
-mod call;
-mod caller;
-mod clients;
-mod configuration;
-mod connection;
-mod correctable;
-mod fan_out;
-#[cfg(feature = "_fuzz")]
-#[doc(hidden)]
-pub mod fuzz;
-mod grpc;
+mod client;
+mod hidden;
+mod net;
+mod observe;
+mod rpc;
+mod system;
+mod util;
+mod wire;
+
 #[cfg(any(doc, feature = "_guide"))]
 #[cfg_attr(docsrs, doc(auto_cfg = false))]
 #[path = "../guide/mod.rs"]
 pub mod guide;
-mod identity;
-mod manager;
-#[cfg(feature = "metrics")]
-pub mod metrics;
-#[cfg(not(feature = "metrics"))]
-#[path = "metrics/off.rs"]
-mod metrics;
-mod node;
-mod node_call;
-mod node_info;
-mod node_stream;
-mod old_names;
-mod one_way;
-mod quorum_call;
-mod status;
-mod support;
-mod system;
-mod thrifty;
-#[cfg(feature = "_tls-any")]
-mod tls;
-#[cfg(not(feature = "_tls-any"))]
-#[path = "tls/failure.rs"]
-mod tls;
-mod wire;
-
-#[doc(hidden)]
-pub mod codegen;
 pub mod interceptors;
 pub mod server;
-pub mod telemetry;
 pub mod testing;
+
+#[cfg(feature = "metrics")]
+#[doc(inline)]
+pub use observe::metrics;
+#[doc(inline)]
+pub use observe::telemetry;
 
 // The services of the guide are generated like those of other crates.
 #[cfg(any(doc, feature = "_guide"))]
@@ -158,60 +130,64 @@ pub use prost;
 pub use prost_types;
 pub use tonic;
 
-pub use aggregate_call::{AggregateCall, AsyncCall};
-pub use call::{CallOptions, Method, MethodDescriptor, Replies, Transport};
-pub use configuration::{Configuration, ConfigurationWatch, Membership};
-pub use connection::Backoff;
-pub use correctable::{Correctable, Correction};
-pub use identity::{ConfigurationId, NodeId, NodeSpec};
-pub use manager::{Manager, ManagerBuilder};
-pub use node::{Node, NodeChannel};
-pub use node_call::NodeCall;
-pub use node_info::{Connectivity, ConnectivityEvent, ConnectivityEvents, NodeConnectivity};
-pub use one_way::{Multicast, Unicast};
-pub use quorum_call::QuorumCall;
-pub use server::handler::{Context, ReplySink};
-pub use server::server::Server;
-pub use support::Connection;
-pub use system::{RunningSystem, System, SystemBuilder};
-pub use thrifty::Thrifty;
+pub use client::call::{
+    AggregateCall, AsyncCall, Correctable, Correction, Multicast, NodeCall, QuorumCall, Replies,
+    Unicast,
+};
+pub use client::configuration::{Configuration, ConfigurationWatch, Membership};
+pub use client::manager::{Manager, ManagerBuilder};
+pub use client::node::{Node, NodeChannel};
+pub use client::node_state::{
+    Connectivity, ConnectivityEvent, ConnectivityEvents, NodeConnectivity,
+};
+pub use client::options::CallOptions;
+pub use client::thrifty::Thrifty;
+pub use net::dial::Backoff;
+pub use net::io::Connection;
 #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
-pub use tls::{Credentials, CredentialsBuilder, PeerCertificate, RotatingCredentials};
+pub use net::tls::{Credentials, CredentialsBuilder, PeerCertificate, RotatingCredentials};
+pub use rpc::{ConfigurationId, Method, MethodDescriptor, NodeId, NodeSpec, Transport};
+pub use server::builder::Server;
+pub use server::handler::{Context, ReplySink};
+pub use system::{RunningSystem, System, SystemBuilder};
 
+#[cfg(feature = "_bench")]
 #[doc(hidden)]
-pub use old_names::*;
+pub use hidden::bench;
+#[doc(hidden)]
+pub use hidden::codegen;
+#[doc(hidden)]
+pub use hidden::compat::*;
+#[cfg(feature = "_fuzz")]
+#[doc(hidden)]
+pub use hidden::fuzz;
 
 /// The types behind a call: before it starts, while it runs, and once it is decided.
 ///
 /// Generated methods return the types at the crate's root: [`QuorumCall`], [`AggregateCall`], [`Correctable`],
 /// [`NodeCall`], [`Unicast`] and [`Multicast`]. The methods of those return the types of this module.
 pub mod calls {
-    pub use crate::aggregate_call::{
-        Aggregated, Aggregation, AllReplies, Decision, FirstReply, QuorumOf, Responses,
-        SuccessfulResponses, Threshold,
+    pub use crate::client::call::{
+        Aggregated, Aggregation, AllReplies, CorrectableCall, Decide, Decided, Decision,
+        FirstReply, MulticastCall, NodeCallFuture, NodeCallHandle, Outstanding, QuorumCallFuture,
+        QuorumCallHandle, QuorumOf, Responses, SuccessfulResponses, Tally, Threshold, WithNodeIds,
+        WithNodeIdsFuture,
     };
-    pub use crate::call::{Decide, Idempotent, Outstanding, Tally};
-    pub use crate::correctable::CorrectableCall;
-    pub use crate::node_call::{NodeCallFuture, NodeCallHandle};
-    pub use crate::one_way::MulticastCall;
-    pub use crate::quorum_call::{
-        Decided, QuorumCallFuture, QuorumCallHandle, WithNodeIds, WithNodeIdsFuture,
-    };
+    pub use crate::rpc::Idempotent;
 }
 
 /// The errors of calls, nodes, configurations, managers and servers.
 pub mod errors {
-    pub use crate::configuration::{ConfigurationError, UnknownNode};
-    pub use crate::manager::{ManagerError, ShutdownError};
-    pub use crate::node_info::{Closed, LastError, NodeError, NodeErrors};
-    pub use crate::one_way::MulticastError;
-    pub use crate::quorum_call::{QuorumCallError, QuorumCallErrorKind};
+    pub use crate::client::call::{MulticastError, QuorumCallError, QuorumCallErrorKind};
+    pub use crate::client::configuration::{ConfigurationError, UnknownNode};
+    pub use crate::client::manager::{ManagerError, ShutdownError};
+    pub use crate::client::node_state::{Closed, LastError, NodeError, NodeErrors};
+    pub use crate::client::thrifty::StrategyError;
+    #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
+    pub use crate::net::tls::CredentialsError;
+    pub use crate::net::tls::TlsError;
     pub use crate::server::error::ServerError;
     pub use crate::system::SystemError;
-    pub use crate::thrifty::StrategyError;
-    #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
-    pub use crate::tls::CredentialsError;
-    pub use crate::tls::TlsError;
 }
 
 /// Includes the code that `gorums-build` generated for a proto package. Call it in a module of its own.

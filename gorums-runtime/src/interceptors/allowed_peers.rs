@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use tonic::Status;
 
-use super::{AnyMessage, Next, ServerCall, ServerInterceptor};
-use crate::identity::NodeId;
+use crate::rpc::{AnyMessage, NodeId};
+use crate::server::handler::{Next, ServerCall, ServerInterceptor};
 
 /// A server interceptor that only accepts calls from selected members of the server's system.
 ///

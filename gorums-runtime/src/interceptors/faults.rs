@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use tonic::Status;
 
-use super::{
-    AnyMessage, CallWatch, ClientCall, ClientInterceptor, Next, ServerCall, ServerInterceptor,
-};
-use crate::support::Mutex;
+use crate::client::options::{CallWatch, ClientCall, ClientInterceptor};
+use crate::rpc::AnyMessage;
+use crate::server::handler::{Next, ServerCall, ServerInterceptor};
+use crate::util::Mutex;
 
 /// An interceptor that delays and fails calls, for use in tests.
 ///

@@ -9,11 +9,10 @@ use hdrhistogram::Histogram;
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::{
-    AnyMessage, CallOutcome, CallWatch, ClientCall, ClientInterceptor, Next, ServerCall,
-    ServerInterceptor,
-};
-use crate::support::Mutex;
+use crate::client::options::{CallWatch, ClientCall, ClientInterceptor};
+use crate::rpc::{AnyMessage, CallOutcome};
+use crate::server::handler::{Next, ServerCall, ServerInterceptor};
+use crate::util::Mutex;
 
 /// An interceptor that records a latency histogram for each method.
 ///

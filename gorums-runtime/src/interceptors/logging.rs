@@ -5,12 +5,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use super::{
-    AnyMessage, CallOutcome, CallWatch, ClientCall, ClientInterceptor, Next, NodeOutcome,
-    ServerCall, ServerInterceptor,
-};
-use crate::identity::NodeId;
-use crate::telemetry::micros;
+use crate::client::options::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
+use crate::observe::telemetry::micros;
+use crate::rpc::{AnyMessage, CallOutcome, NodeId};
+use crate::server::handler::{Next, ServerCall, ServerInterceptor};
 
 /// An interceptor that emits a `tracing` event for each call.
 ///

@@ -33,7 +33,6 @@ pub use logging::Logging;
 #[cfg(feature = "opentelemetry")]
 pub use trace_context::TraceContext;
 
-pub use crate::call::{
-    AnyMessage, CallOutcome, CallWatch, ClientCall, ClientInterceptor, NodeOutcome,
-};
+pub use crate::client::options::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
+pub use crate::rpc::{AnyMessage, CallOutcome};
 pub use crate::server::handler::{Next, ServerCall, ServerInterceptor};

@@ -8,9 +8,9 @@ use tracing::Span;
 use tracing_opentelemetry::OpenTelemetrySpanExt;
 
 use super::traceparent::{self, TRACEPARENT, TRACESTATE};
-use super::{
-    AnyMessage, CallWatch, ClientCall, ClientInterceptor, Next, ServerCall, ServerInterceptor,
-};
+use crate::client::options::{CallWatch, ClientCall, ClientInterceptor};
+use crate::rpc::AnyMessage;
+use crate::server::handler::{Next, ServerCall, ServerInterceptor};
 
 /// An interceptor that makes a handler's span a child of the caller's span, across processes.
 ///
@@ -27,7 +27,7 @@ use super::{
 /// `opentelemetry` propagator.
 ///
 /// Malformed or oversized entries are ignored. A parent-based sampler lets clients choose which of
-/// their calls are sampled. To prevent that, run [`AllowedPeers`](super::AllowedPeers) or your own
+/// their calls are sampled. To prevent that, run [`AllowedPeers`](crate::interceptors::AllowedPeers) or your own
 /// check before this interceptor, or use a different sampler.
 ///
 /// ```

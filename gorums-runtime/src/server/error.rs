@@ -2,10 +2,10 @@
 
 use std::io;
 
-use crate::status::root_cause;
-use crate::support::debug_is_text;
 #[cfg(feature = "_tls-any")]
-use crate::tls::CredentialsError;
+use crate::net::tls::CredentialsError;
+use crate::rpc::status::root_cause;
+use crate::util::debug_is_text;
 
 /// Why a server cannot serve.
 #[derive(thiserror::Error)]

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 
 use tokio::net::TcpListener;
 
-use super::accepting::Incoming;
+use super::accept::Incoming;
 use super::error::ServerError;
-use crate::identity::Address;
+use crate::rpc::Address;
 
 /// A listening socket and its address.
 #[derive(Debug)]
@@ -72,7 +72,7 @@ mod unix {
     use tokio::net::{UnixListener, UnixStream};
     use tokio_stream::wrappers::UnixListenerStream;
 
-    use crate::support::BoxedConnection;
+    use crate::net::io::BoxedConnection;
 
     /// Listens at `path`. Replaces a stale socket, but no other kind of file.
     pub(super) async fn bind(path: &str) -> io::Result<UnixListener> {

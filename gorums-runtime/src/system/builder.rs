@@ -1,9 +1,8 @@
 //! How a system comes to be.
 
-use std::fmt;
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use futures::{Stream, StreamExt};
 use tokio::io::DuplexStream;
@@ -13,17 +12,17 @@ use super::error::SystemError;
 #[cfg(feature = "_tls-any")]
 use super::tls::SystemTls;
 use super::{System, SystemParts, Unserved};
-use crate::clients::Clients;
-use crate::connection::Connector;
-use crate::identity::{Introduction, NodeId};
-use crate::manager::{Manager, ManagerBuilder};
-use crate::node_stream::ReverseService;
-use crate::server::accepting::Incoming;
-use crate::server::handler::Members;
-use crate::server::listener::Listener;
-use crate::support::{BoxedConnection, Connection, Mutex};
+use crate::client::manager::{Manager, ManagerBuilder};
+use crate::client::stream::ReverseService;
+use crate::net::dial::Connector;
+use crate::net::io::{BoxedConnection, Connection};
 #[cfg(feature = "_tls-any")]
-use crate::tls::{Credentials, PeerCertificate, Proof};
+use crate::net::tls::{Credentials, PeerCertificate, Proof};
+use crate::rpc::{Introduction, NodeId};
+use crate::server::Listener;
+use crate::server::accept::Incoming;
+use crate::server::peer::{Clients, Members};
+use crate::util::Mutex;
 
 /// How many bytes a connection of a process to itself holds in each direction until they are read.
 const PIPE_CAPACITY: usize = 256 * 1024;
@@ -88,7 +87,7 @@ impl SystemBuilder {
     ///
     /// This replaces the TLS of [`manager`](Self::manager) and of the [`Server`](crate::Server) that the system serves.
     /// Certificates are replaced while the system runs by
-    /// [`System::replace_credentials`](crate::System::replace_credentials). Needs the crate's feature `tls-ring` or
+    /// [`System::replace_credentials`]. Needs the crate's feature `tls-ring` or
     /// `tls-aws-lc`.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn tls(mut self, credentials: Credentials) -> Self {

@@ -1,11 +1,11 @@
 //! Why there is no such system.
 
-use crate::identity::NodeId;
-use crate::manager::ManagerError;
-use crate::server::error::ServerError;
-use crate::support::debug_is_text;
+use crate::client::manager::ManagerError;
 #[cfg(feature = "_tls-any")]
-use crate::tls::CredentialsError;
+use crate::net::tls::CredentialsError;
+use crate::rpc::NodeId;
+use crate::server::ServerError;
+use crate::util::debug_is_text;
 
 /// Why a system could not be made, served or changed.
 #[derive(thiserror::Error)]

@@ -1,43 +1,41 @@
-//! Systems of peers: processes that serve each other and call each other.
-//!
-//! Owns who is a member, and a process's connection to itself. Imports `manager` and `server`, which it puts together,
-//! and what is below them. Does not know which calls are made.
+//! Systems of peers: processes that serve and call each other.
 
 mod builder;
-mod client;
 mod error;
-mod running;
+mod serving_client;
 #[cfg(feature = "_tls-any")]
 mod tls;
 
 pub use builder::SystemBuilder;
 pub use error::SystemError;
-pub use running::RunningSystem;
-
-#[cfg(feature = "_tls-any")]
-use tls::SystemTls;
 
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use futures::StreamExt;
 use tokio::io::DuplexStream;
 use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::clients::Clients;
-use crate::configuration::{Configuration, ConfigurationError, Membership};
-use crate::identity::NodeId;
-use crate::manager::{Manager, ManagerError};
-use crate::node::Node;
-use crate::node_info::Connectivity;
-use crate::node_stream::ReverseService;
-use crate::server::Servable;
-use crate::server::accepting::Incoming;
-use crate::server::handler::Members;
-use crate::server::server::Server;
-use crate::support::Mutex;
 #[cfg(feature = "_tls-any")]
-use crate::tls::Credentials;
+use self::tls::SystemTls;
+use crate::client::configuration::{Configuration, ConfigurationError, Membership};
+use crate::client::manager::{Manager, ManagerError};
+use crate::client::node::Node;
+use crate::client::node_state::{Connectivity, ConnectivityEvent, ConnectivityEvents};
+use crate::client::stream::ReverseService;
+#[cfg(feature = "_tls-any")]
+use crate::net::tls::Credentials;
+use crate::observe::telemetry;
+use crate::rpc::NodeId;
+use crate::server::accept::Incoming;
+use crate::server::peer::{Clients, Members};
+use crate::server::service::Servable;
+use crate::server::{Server, ServerError, ended};
+use crate::util::{AbortOnDrop, Mutex};
 
 /// One process of a system of peers, which serve each other and call each other: a [`Manager`] and a [`Server`] that
 /// know who is a member.
@@ -318,5 +316,105 @@ impl fmt::Debug for System {
             .field("address", &self.address())
             .field("members", &self.configuration())
             .finish_non_exhaustive()
+    }
+}
+
+/// A [`System`] that serves in the background. [`System::serve`] starts it.
+///
+/// Dropping it stops the system like [`stop`](Self::stop), but does not wait.
+#[derive(Debug)]
+#[must_use = "dropping a running system stops it"]
+pub struct RunningSystem {
+    manager: Manager,
+    reverse: ReverseService,
+    task: JoinHandle<Result<(), ServerError>>,
+    stop: DropGuard,
+}
+
+/// Reports the peers that connect, and those that are lost.
+async fn tell(own: NodeId, mut peers: ConnectivityEvents) {
+    while let Some(event) = peers.next().await {
+        match event {
+            ConnectivityEvent::Connected { node_id, address } if node_id != own => {
+                telemetry::peer_connected(node_id, &address);
+            }
+            ConnectivityEvent::Disconnected {
+                node_id,
+                address,
+                reason,
+            } if node_id != own => telemetry::peer_lost(node_id, &address, &reason),
+            _ => {}
+        }
+    }
+}
+
+impl RunningSystem {
+    fn start(
+        own: NodeId,
+        manager: Manager,
+        reverse: ReverseService,
+        server: Server,
+        incoming: Incoming,
+    ) -> Self {
+        let stop = CancellationToken::new();
+        let telling = tokio::spawn(tell(own, manager.connectivity().events()));
+        let telling = AbortOnDrop(telling.abort_handle());
+        let (stopped, closing, calls) = (stop.clone(), manager.clone(), reverse.clone());
+        let serving = async move {
+            let grace = server.grace;
+            let served = async {
+                let served = server.run_accepting(incoming, stopped.cancelled()).await;
+                // It may have ended by itself.
+                stopped.cancel();
+                served
+            };
+            let answered = async {
+                stopped.cancelled().await;
+                let stopped_at = Instant::now();
+                drop(telling);
+                // What has not ended by then is cut off, as it is at the server.
+                if let Some(server) = calls.end() {
+                    let _ = tokio::time::timeout(grace, server.ended()).await;
+                }
+                stopped_at
+            };
+            let (served, stopped_at) = futures::join!(served, answered);
+            // Handlers may call their peers until they have ended.
+            let remaining = grace.saturating_sub(stopped_at.elapsed());
+            if let Err(error) = closing.shutdown(remaining).await {
+                telemetry::shutdown_incomplete(&error.to_string());
+            }
+            served
+        };
+        Self {
+            manager,
+            reverse,
+            task: tokio::spawn(serving),
+            stop: stop.drop_guard(),
+        }
+    }
+
+    /// Ends the system at once, as if its process had been killed.
+    pub(crate) fn abort(&self) {
+        self.task.abort();
+        self.manager.close();
+        self.reverse.end();
+    }
+
+    /// Stops the system. It accepts no more calls. Handlers that are running may still call their peers, for at most
+    /// the server's [`grace`](Server::grace). The rest of that time goes to [`Manager::shutdown`], so that stragglers and
+    /// one-way messages reach the other members; the event `shutdown_incomplete` reports any that may not have. Then all
+    /// connections are closed, in both directions.
+    ///
+    /// # Errors
+    ///
+    /// If the server failed.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the system still stops.
+    pub async fn stop(self) -> Result<(), SystemError> {
+        drop(self.stop);
+        Ok(ended(self.task).await?)
     }
 }

@@ -1,11 +1,11 @@
 //! Members that prove their ids by TLS.
 
 use super::error::SystemError;
-use crate::identity::NodeId;
-use crate::manager::Manager;
-use crate::tls::{
+use crate::client::manager::Manager;
+use crate::net::tls::{
     Claimed, Credentials, CredentialsError, Dialled, Proof, Proves, RotatingCredentials,
 };
+use crate::rpc::NodeId;
 
 /// TLS among the members of a system.
 pub(super) struct SystemTls {

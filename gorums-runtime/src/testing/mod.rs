@@ -68,21 +68,21 @@
 //! # });
 //! ```
 
-mod errors;
-mod levels;
 mod link;
+mod mocks;
 mod network;
 mod replicas;
 mod systems;
 
-pub use errors::{multicast_error, node_error, quorum_call_error, undecided_call};
-pub use levels::{Levels, correctable};
 pub use link::{Link, Socket};
+pub use mocks::{
+    Levels, correctable, multicast_error, node_error, quorum_call_error, undecided_call,
+};
 pub use replicas::{Replicas, replicas};
 pub use systems::{Systems, systems, systems_on, systems_with};
 
-use crate::call::Replies;
-use crate::identity::NodeId;
+use crate::client::call::Replies;
+use crate::rpc::NodeId;
 
 /// Wraps `messages` as replies from the nodes 1, 2, 3 and so on, for testing a quorum function.
 ///

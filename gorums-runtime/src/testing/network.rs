@@ -1,4 +1,4 @@
-//! The in-memory network under [`Replicas`](super::Replicas) and [`Systems`](super::Systems).
+//! The in-memory network under [`Replicas`](crate::testing::Replicas) and [`Systems`](crate::testing::Systems).
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,9 +11,9 @@ use tokio::sync::{Notify, mpsc};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
 use super::link::{Link, Socket};
-use crate::identity::NodeId;
-use crate::manager::{Manager, ManagerBuilder};
-use crate::support::Mutex;
+use crate::client::manager::{Manager, ManagerBuilder};
+use crate::rpc::NodeId;
+use crate::util::Mutex;
 
 /// The class E range, which is reserved and never routed.
 const ADDRESS_PREFIX: u32 = 0xf000_0000;

@@ -6,11 +6,11 @@ use std::fmt;
 use tokio::task::AbortHandle;
 
 use super::network::Network;
-use crate::configuration::Configuration;
-use crate::identity::NodeId;
-use crate::manager::{Manager, ManagerError};
-use crate::server::server::Server;
-use crate::server::{Router, Servable};
+use crate::client::configuration::Configuration;
+use crate::client::manager::{Manager, ManagerError};
+use crate::rpc::NodeId;
+use crate::server::Server;
+use crate::server::service::{Router, Servable};
 
 /// Starts `n` in-memory replicas with the ids 1 to `n`, each created by `replica`. The manager connects to a replica on
 /// the first call. The replicas serve until the returned value is dropped.

@@ -10,12 +10,12 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 
 use super::network::{Network, address};
-use crate::identity::NodeId;
-use crate::manager::ManagerBuilder;
-use crate::server::Servable;
-use crate::server::server::Server;
-use crate::support::Mutex;
+use crate::client::manager::ManagerBuilder;
+use crate::rpc::NodeId;
+use crate::server::Server;
+use crate::server::service::Servable;
 use crate::system::{RunningSystem, System, SystemBuilder, SystemError};
+use crate::util::Mutex;
 
 /// Starts an in-memory cluster of `n` systems with the ids 1 to `n`. `replica` creates the services of each system.
 ///

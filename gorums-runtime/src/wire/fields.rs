@@ -1,7 +1,8 @@
-//! The fields of the messages of node streams, as protobuf encodes them.
+//! The protobuf encoding of a message's fields and metadata.
 
 use prost::DecodeError;
 use prost::encoding::{self, DecodeContext, WireType, encode_varint, encoded_len_varint};
+use smallvec::SmallVec;
 
 /// The keys of the fields of a `stream.Message`, and of its entries: all but the number are of variable length.
 pub(super) mod key {
@@ -72,5 +73,181 @@ pub(super) fn write_entry(key: &str, value: &[u8], frame: &mut Vec<u8>) {
             encode_varint(text.len() as u64, frame);
             frame.extend_from_slice(text);
         }
+    }
+}
+
+/// The most entries of metadata in a message.
+pub(crate) const MOST_ENTRIES: usize = 256;
+
+/// The most bytes of metadata in a message, encoded.
+pub(crate) const MOST_ENTRY_BYTES: usize = 64 * 1024;
+
+/// How many bytes need no memory of their own. A deadline has 27, and a group 18 or more.
+const INLINE: usize = 48;
+
+/// The keys and values of a message's metadata, in the encoding of the message. Most messages have none, or a deadline.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Entries(SmallVec<[u8; INLINE]>);
+
+/// Entries that are read where they are.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct EntryIter<'a>(&'a [u8]);
+
+impl Entries {
+    /// Whether there are none.
+    #[inline]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The keys and values.
+    #[inline]
+    pub(crate) fn iter(&self) -> EntryIter<'_> {
+        EntryIter(&self.0)
+    }
+
+    /// How many bytes of memory they have beyond their own size.
+    pub(crate) fn memory(&self) -> usize {
+        match self.0.spilled() {
+            true => self.0.capacity(),
+            false => 0,
+        }
+    }
+
+    /// Adds an entry.
+    pub(super) fn push(&mut self, key: &str, value: &str) {
+        let mut entry = Vec::new();
+        write_entry(key, value.as_bytes(), &mut entry);
+        self.0.extend_from_slice(&entry);
+    }
+}
+
+impl<'a> EntryIter<'a> {
+    /// Splits off the entries that `bytes` begin with. `None` if some have another form than ours, are not in ASCII, or there
+    /// are too many.
+    #[inline]
+    pub(super) fn split(bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
+        let (mut rest, mut entries, mut entry_bytes) = (bytes, 0, 0);
+        while let [key::ENTRY, ..] = rest {
+            let entry = Entry::first(rest)?;
+            if !entry.key.is_ascii() || !entry.value.is_ascii() {
+                return None;
+            }
+            rest = entry.rest;
+            entries += 1;
+            entry_bytes += entry.len;
+        }
+        let is_within = entries <= MOST_ENTRIES && entry_bytes <= MOST_ENTRY_BYTES;
+        is_within.then(|| (Self(&bytes[..bytes.len() - rest.len()]), rest))
+    }
+
+    /// None.
+    pub(super) const NONE: Self = Self(&[]);
+
+    /// Whether there are none.
+    #[inline]
+    pub(super) fn is_empty(self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// A copy.
+    #[inline]
+    pub(crate) fn to_entries(self) -> Entries {
+        match self.is_empty() {
+            true => Entries::default(),
+            false => Entries(SmallVec::from_slice(self.0)),
+        }
+    }
+
+    /// The value of the first entry with this key.
+    #[inline]
+    pub(crate) fn value_of(mut self, key: &str) -> Option<&'a str> {
+        while !self.is_empty() {
+            let entry = Entry::first(self.0)?;
+            if entry.key == key.as_bytes() {
+                return std::str::from_utf8(entry.value).ok();
+            }
+            self.0 = entry.rest;
+        }
+        None
+    }
+}
+
+impl<'a> Iterator for EntryIter<'a> {
+    type Item = (&'a str, &'a str);
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let entry = Entry::first(self.0)?;
+        self.0 = entry.rest;
+        // They have been looked at before.
+        let text = |bytes| std::str::from_utf8(bytes).unwrap_or_default();
+        Some((text(entry.key), text(entry.value)))
+    }
+}
+
+/// An encoded entry, and what follows it.
+struct Entry<'a> {
+    /// Its length without its key and its length.
+    len: usize,
+    key: &'a [u8],
+    value: &'a [u8],
+    rest: &'a [u8],
+}
+
+impl<'a> Entry<'a> {
+    /// The first entry in `bytes`. `None` if there is none, or it has another form than ours.
+    #[inline]
+    fn first(bytes: &'a [u8]) -> Option<Self> {
+        let [key::ENTRY, rest @ ..] = bytes else {
+            return None;
+        };
+        let mut rest = rest;
+        let mut entry = field(&mut rest).ok()?;
+        let len = entry.len();
+        let key = part(key::ENTRY_KEY, &mut entry)?;
+        let value = part(key::ENTRY_VALUE, &mut entry)?;
+        entry.is_empty().then_some(Self {
+            len,
+            key,
+            value,
+            rest,
+        })
+    }
+}
+
+/// The field with this key, if the `entry` goes on with it. Empty fields are absent.
+#[inline]
+fn part<'a>(key: u8, entry: &mut &'a [u8]) -> Option<&'a [u8]> {
+    match entry.split_first() {
+        Some((first, rest)) if *first == key => {
+            *entry = rest;
+            field(entry).ok()
+        }
+        _ => Some(&[]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entries_are_read_as_they_were_written() {
+        let long = "v".repeat(300);
+        let written = [("grpc-timeout", "4999999u"), ("", ""), ("k", &long)];
+        let mut entries = Entries::default();
+        for (key, value) in written {
+            entries.push(key, value);
+        }
+        assert_eq!(Vec::from_iter(entries.iter()), written);
+        assert_eq!(entries.iter().value_of("k"), Some(&*long));
+        assert_eq!(entries.iter().value_of("v"), None);
+    }
+
+    #[test]
+    fn a_deadline_needs_no_memory_of_its_own() {
+        let mut entries = Entries::default();
+        entries.push("grpc-timeout", "99999999m");
+        assert_eq!(entries.memory(), 0);
     }
 }

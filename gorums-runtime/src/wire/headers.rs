@@ -1,6 +1,6 @@
 //! How a stream is opened: its method, and the headers of its request and response.
 
-use crate::call::MethodDescriptor;
+use crate::rpc::MethodDescriptor;
 
 /// The service that streams are calls of.
 pub(crate) const SERVICE: &str = "stream.Gorums";
@@ -13,19 +13,6 @@ pub(crate) static FLUSH: MethodDescriptor = MethodDescriptor::new("/stream.Gorum
 
 /// The name of [`FLUSH`] in a message.
 pub(crate) const FLUSH_NAME: &[u8] = b"stream.Gorums.Flush";
-
-/// The most bytes in one frame of HTTP/2, which servers and clients announce to each other. Each frame is written by
-/// itself. With HTTP/2's default of 16 KiB, `bench/` makes a sixth fewer calls of 1 KiB per second (64 in flight).
-pub(crate) const MAX_FRAME: u32 = 128 * 1024;
-
-/// How many bytes a connection has to accept before they are read, so that a stream whose window has `stream` bytes holds
-/// back whoever sends many small messages.
-///
-/// h2 counts an unread frame of less than 256 bytes by what it has less, and closes the connection when these counts exceed
-/// half of the connection's window. A frame of 20 bytes, the smallest that node streams have, counts 11.8 times its bytes.
-pub(crate) const fn unread(stream: u32) -> u32 {
-    24 * stream
-}
 
 /// The header by which a server says at once that it has taken a stream. Clients of Gorums (2026) wait for it, or for a reply.
 pub(crate) const ACCEPTED: &str = "gorums-accepted";

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::module_graph::{RUNTIME, folder};
+use crate::module_graph::LAYERS;
 
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -88,64 +88,22 @@ fn every_function_on_the_page_is_in_the_file_that_follows_it() {
 }
 
 #[test]
-fn folders_import_those_below_them_on_the_page_only() {
+fn the_page_lists_the_layers_in_order() {
     let page = page();
-    let rows = |heading: &str| -> Vec<Vec<&str>> {
-        let rest = page.split_once(heading).expect("the heading").1;
-        let table = rest.lines().skip_while(|line| !line.starts_with("| `"));
-        let table = table.take_while(|line| line.starts_with("| `"));
-        let first = table.map(|row| row.split('|').nth(1).expect("a cell"));
-        let cells = first.map(|cell| {
-            names(cell)
-                .into_iter()
+    let (_, section) = page.split_once("## Layers").expect("the heading");
+    let is_row = |line: &&str| line.starts_with("| `");
+    let rows = section
+        .lines()
+        .skip_while(|line| !is_row(line))
+        .take_while(is_row);
+    let listed: Vec<Vec<&str>> = rows
+        .map(|row| {
+            names(row)
+                .iter()
                 .map(|name| name.trim_end_matches('/'))
-        });
-        cells.map(Iterator::collect).collect()
-    };
-    let client = rows("## The folders");
-    let server = rows("The server stands beside");
-    let shared = client.iter().position(|row| row.contains(&"wire"));
-    let shared = shared.expect("the wire format has a row");
-    // The server is above the wire format, and beside the client, but for its calls to clients.
-    let for_clients = ["clients", "configuration", "node", "node_stream"].map(|it| vec![it]);
-    let server_rows: Vec<Vec<&str>> = server
-        .into_iter()
-        .chain(for_clients)
-        .chain(client[shared..].to_vec())
+                .collect()
+        })
         .collect();
-    let mut checked = 0;
-    for ((from, to), taken) in &*RUNTIME {
-        let (from, to) = (folder(from), folder(to));
-        let is_server = from.starts_with("server");
-        let layers = if is_server { &server_rows } else { &client };
-        let level = |folder: &str| layers.iter().position(|row| row.contains(&folder));
-        // Files for benchmarks, fuzzing and generated code see everything.
-        let Some(level_of_user) = level(from) else {
-            let is_outside = [
-                "lib.rs",
-                "codegen.rs",
-                "old_names.rs",
-                "bench.rs",
-                "fuzz.rs",
-            ]
-            .contains(&from);
-            assert!(is_outside, "{from} is not on the page");
-            continue;
-        };
-        // Systems, interceptors, and what tests are made of, concern servers, too.
-        let is_both = ["interceptors", "system", "testing"].contains(&from);
-        if from == to || is_both && to.starts_with("server") {
-            continue;
-        }
-        let used = level(to);
-        let used =
-            used.unwrap_or_else(|| panic!("{from} uses {taken:?} of {to}, which is not below it"));
-        let is_kind_of_call = layers[used].contains(&"quorum_call");
-        assert!(
-            level_of_user < used || level_of_user == used && is_kind_of_call,
-            "{from} uses {taken:?} of {to}, which is not below it on the page"
-        );
-        checked += 1;
-    }
-    assert!(checked > 200, "{checked} uses");
+    let layers = LAYERS.map(|(layer, submodules)| [&[layer], submodules].concat());
+    assert_eq!(listed, layers);
 }

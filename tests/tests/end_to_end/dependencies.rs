@@ -9,8 +9,8 @@ use crate::architecture::sources;
 use crate::module_graph::crate_modules::flatten;
 use crate::module_graph::references::paths;
 
-/// What is not for users, or documentation only.
-const LEFT_OUT: [&str; 4] = ["bench.rs", "codegen.rs", "fuzz.rs", "guide/"];
+/// Modules that are public, but not for users.
+const LEFT_OUT: [&str; 3] = ["hidden/bench.rs", "hidden/codegen.rs", "hidden/fuzz.rs"];
 
 /// The crates of others that the runtime depends on, as paths name them.
 fn crates() -> BTreeSet<String> {

@@ -401,7 +401,7 @@ async fn prometheus_text_has_the_names_units_and_labels() {
 
 /// The table of the module's documentation.
 fn documented() -> Vec<(String, String, String)> {
-    let source = include_str!("../../../gorums-runtime/src/metrics/mod.rs");
+    let source = include_str!("../../../gorums-runtime/src/observe/metrics/mod.rs");
     let rows = source.lines().filter_map(|line| {
         let mut cells = line.strip_prefix("//! | `")?.split(" | ");
         let name = cells.next()?.trim_end_matches('`').to_string();

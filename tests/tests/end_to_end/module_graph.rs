@@ -11,17 +11,51 @@ use std::sync::LazyLock;
 use crate_modules::CrateModules;
 use cycles::cycles;
 
+/// The runtime's layers and their submodules. Each may import only those listed before it.
+pub(crate) const LAYERS: [(&str, &[&str]); 10] = [
+    ("util", &[]),
+    ("rpc", &[]),
+    ("observe", &["metrics", "telemetry"]),
+    ("net", &["io", "tls", "dial", "channel"]),
+    ("wire", &[]),
+    (
+        "client",
+        &[
+            "thrifty",
+            "nested",
+            "options",
+            "node_state",
+            "stream",
+            "grpc",
+            "node",
+            "configuration",
+            "manager",
+            "fan_out",
+            "call",
+        ],
+    ),
+    (
+        "server",
+        &[
+            "limits", "peer", "request", "handler", "grpc", "stream", "service", "accept",
+        ],
+    ),
+    ("system", &[]),
+    ("interceptors", &[]),
+    ("testing", &[]),
+];
+
 /// The names that one file takes from another, by (file that uses, file that defines).
 pub(crate) type Edges = BTreeMap<(String, String), BTreeSet<String>>;
 
 /// Those of the runtime. It takes long to read, so the tests do it once.
-pub(crate) static RUNTIME: LazyLock<Edges> = LazyLock::new(|| {
+static RUNTIME: LazyLock<Edges> = LazyLock::new(|| {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../gorums-runtime/src");
     CrateModules::read(&source).edges()
 });
 
 /// The folder that a file is in. A file at the crate's root is a folder of its own.
-pub(crate) fn folder(file: &str) -> &str {
+fn folder(file: &str) -> &str {
     file.rsplit_once('/').map_or(file, |(folder, _)| folder)
 }
 
@@ -86,4 +120,39 @@ fn no_folders_use_each_other() {
         }
     }
     assert!(found.is_empty(), "{found}");
+}
+
+/// Returns the position of a runtime file in [`LAYERS`]. A layer's own files come after its submodules, and `lib.rs` and
+/// `hidden/` after all layers.
+fn rank(file: &str) -> (usize, usize) {
+    let path: Vec<&str> = file.split('/').collect();
+    if matches!(path[0], "lib.rs" | "hidden") {
+        return (LAYERS.len(), 0);
+    }
+    let layer = LAYERS.iter().position(|(name, _)| *name == path[0]);
+    let layer = layer.unwrap_or_else(|| panic!("{file} is not in a layer"));
+    let (_, submodules) = LAYERS[layer];
+    if path.len() == 2 || submodules.is_empty() {
+        return (layer, submodules.len());
+    }
+    let submodule = submodules.iter().position(|name| *name == path[1]);
+    let submodule = submodule.unwrap_or_else(|| panic!("{file} is not in a listed submodule"));
+    (layer, submodule)
+}
+
+#[test]
+fn runtime_layers_import_only_earlier_layers() {
+    let violations: Vec<String> = RUNTIME
+        .iter()
+        .filter(|((from, to), _)| rank(from) < rank(to))
+        .map(|((from, to), taken)| format!("{from} -> {to}: {}", names(taken)))
+        .collect();
+    assert!(
+        violations.is_empty(),
+        "{}",
+        violations.join(
+            "
+"
+        )
+    );
 }

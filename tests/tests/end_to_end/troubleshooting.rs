@@ -138,9 +138,8 @@ fn text(literal: &Literal) -> Option<String> {
 fn literals() -> Literals {
     let mut literals = Literals::default();
     for (path, source) in &sources() {
-        let is_for_users = path.ends_with(".rs")
-            && !path.starts_with("guide/")
-            && !["fuzz", "bench", "tests"].contains(&stem(path));
+        let is_for_users =
+            path.ends_with(".rs") && !["fuzz", "bench", "tests"].contains(&stem(path));
         if is_for_users {
             literals.add(source.parse().expect("a source"));
         }

@@ -18,20 +18,20 @@ use tonic::Request;
 use tonic::metadata::MetadataMap;
 use tracing::Span;
 
-use super::members::Stranger;
-use super::peer::{Caller, Peer};
-use super::requests::Requests;
 #[cfg(feature = "metrics")]
-use super::timed::Timed;
-use crate::call::{Deadline, GROUP, GRPC_TIMEOUT, KeptTurn, MethodDescriptor, Served, Serving};
-use crate::configuration::{Configuration, Membership};
-use crate::identity::NodeId;
-use crate::metrics::{HandlerBurst, HandlerMeter, HandlerTimer};
-use crate::node::Node;
-use crate::support::{debug_fields, metadata_keys};
-use crate::telemetry;
+use super::timing::Timed;
+use crate::client::configuration::{Configuration, Membership};
+use crate::client::nested::{KeptTurn, Served, Serving};
+use crate::client::node::Node;
+use crate::client::options::GROUP;
 #[cfg(feature = "_tls-any")]
-use crate::tls::PeerCertificate;
+use crate::net::tls::PeerCertificate;
+use crate::observe::metrics::{HandlerBurst, HandlerMeter, HandlerTimer};
+use crate::observe::telemetry;
+use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor, NodeId};
+use crate::server::peer::{Caller, Peer, Stranger};
+use crate::server::request::Requests;
+use crate::util::{debug_fields, metadata_keys};
 use crate::wire::{Entries, replace_entries};
 
 /// A running handler.
@@ -242,7 +242,7 @@ impl Context {
     }
 
     /// Returns the group that the caller names.
-    pub(super) fn group(&self) -> Option<&str> {
+    pub(crate) fn group(&self) -> Option<&str> {
         match self.state.entries.iter().value_of(GROUP) {
             // Without the rest of the metadata, which takes time to merge.
             Some(group) if self.changed.is_none() => Some(group),
@@ -373,7 +373,7 @@ impl Context {
     }
 
     /// Runs the handler of the call.
-    pub(super) fn serve<F>(self, handler: F) -> Handler<F> {
+    pub(crate) fn serve<F>(self, handler: F) -> Handler<F> {
         let span = telemetry::handler_span(self.state.method, self.state.peer.member);
         #[cfg(feature = "opentelemetry")]
         if let Some(parent) = self.parent {

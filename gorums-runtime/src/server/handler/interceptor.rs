@@ -1,5 +1,7 @@
-//! Functions around each call that a server handles.
+//! Server interceptors, and the call that they see.
 
+use std::borrow::Cow;
+use std::fmt;
 use std::future::ready;
 use std::sync::Arc;
 
@@ -7,12 +9,12 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use prost::Message;
 use tonic::Status;
+use tonic::metadata::MetadataMap;
 
-use super::codec::panicked_at_once;
 use super::context::Context;
-use super::server_call::ServerCall;
-use crate::call::{AnyMessage, Method, MethodDescriptor};
-use crate::support::{debug_fields, guarded};
+use crate::rpc::{AnyMessage, Method, MethodDescriptor};
+use crate::server::request::panicked_at_once;
+use crate::util::{debug_fields, guarded};
 
 /// A function around each call that a server handles: before its handler, after it, or instead of it.
 ///
@@ -28,7 +30,7 @@ use crate::support::{debug_fields, guarded};
 /// it carries: what has to hold for each call, such as a permission, belongs here.
 ///
 /// An interceptor runs in the turn of its call: on a node stream, the client's next request waits for it as it waits for
-/// the handler, unless either calls [`release`](crate::Context::release). A panic fails the call with `Internal`.
+/// the handler, unless either calls [`release`](Context::release). A panic fails the call with `Internal`.
 ///
 /// ```
 /// use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
@@ -187,7 +189,7 @@ impl Interceptors {
 }
 
 /// Handles a call of `M` within the server's interceptors, if it has any.
-pub(super) fn within<M, R, F>(
+pub(crate) fn within<M, R, F>(
     interceptors: Option<&Interceptors>,
     context: Context,
     request: Result<M::Request, Status>,
@@ -219,7 +221,7 @@ where
 }
 
 /// Like [`within`], for a call whose requests are a stream that `handler` has.
-pub(super) fn within_of_stream<R, F>(
+pub(crate) fn within_of_stream<R, F>(
     interceptors: Option<&Interceptors>,
     context: Context,
     handler: impl FnOnce(Context) -> F + Send + 'static,
@@ -244,3 +246,93 @@ fn of_another_type(what: &str, method: &MethodDescriptor) -> Status {
 }
 
 debug_fields!(Interceptors, |it| (it.0.len()));
+
+/// A call on its way to its handler, as a [`ServerInterceptor`] sees it.
+pub struct ServerCall {
+    context: Context,
+    /// The service and the method that are called, such as `register.Register/Read`.
+    name: Cow<'static, str>,
+    method: Option<&'static MethodDescriptor>,
+    /// `None` if it is a stream. An error says why no handler will run.
+    request: Result<Option<AnyMessage>, Status>,
+}
+
+impl ServerCall {
+    fn new(context: Context, request: Result<Option<AnyMessage>, Status>) -> Self {
+        let method = context.method();
+        Self {
+            context,
+            name: method.full_name().into(),
+            method: Some(method),
+            request,
+        }
+    }
+
+    /// A call of the unknown method `name`.
+    fn unknown(context: Context, name: String, refusal: Status) -> Self {
+        Self {
+            name: name.into(),
+            method: None,
+            ..Self::new(context, Err(refusal))
+        }
+    }
+
+    /// The service and the method that are called, such as `register.Register/Read`.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The method that is called. `None` if there is no such method here.
+    pub fn method(&self) -> Option<&'static MethodDescriptor> {
+        self.method
+    }
+
+    /// What the handler will know about the call: who calls, its metadata, the time left.
+    pub fn context(&self) -> &Context {
+        &self.context
+    }
+
+    /// The metadata that the handler will see, to be added to or changed. The caller does not see the changes.
+    pub fn metadata_mut(&mut self) -> &mut MetadataMap {
+        self.context.metadata_mut()
+    }
+
+    /// Makes `parent` that of the handler's span.
+    #[cfg(feature = "opentelemetry")]
+    pub(crate) fn set_parent(&mut self, parent: opentelemetry::Context) {
+        self.context.set_parent(parent);
+    }
+
+    /// The request. `None` if it does not decode, there is no such method, or the method takes a stream of requests.
+    pub fn request(&self) -> Option<&AnyMessage> {
+        self.request.as_ref().ok()?.as_ref()
+    }
+
+    /// The request, if its type is `T`.
+    pub fn request_as<T: Message + 'static>(&self) -> Option<&T> {
+        self.request()?.downcast_ref()
+    }
+
+    /// The request, to change it, if its type is `T`. The handler gets what it becomes.
+    pub fn request_as_mut<T: Message + 'static>(&mut self) -> Option<&mut T> {
+        self.request.as_mut().ok()?.as_mut()?.downcast_mut()
+    }
+
+    /// Splits the call for its handler.
+    ///
+    /// # Errors
+    ///
+    /// The call's refusal, if it has one.
+    pub(crate) fn into_parts(self) -> Result<(Context, Option<AnyMessage>), Status> {
+        Ok((self.context, self.request?))
+    }
+}
+
+impl fmt::Debug for ServerCall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ServerCall")
+            .field("name", &self.name)
+            .field("peer", &self.context.peer())
+            .finish_non_exhaustive()
+    }
+}

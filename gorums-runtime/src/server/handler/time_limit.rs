@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use tonic::Status;
 
-use crate::call::{Alarm, Deadline};
+use crate::rpc::{Alarm, Deadline};
 
 /// The time that a handler has to answer its caller. The handler itself always runs to its end.
 #[derive(Debug)]
-pub(super) struct TimeLimit {
+pub(crate) struct TimeLimit {
     time: Duration,
     /// `None` once the time is up.
     alarm: Option<Alarm>,
@@ -18,7 +18,7 @@ pub(super) struct TimeLimit {
 
 impl TimeLimit {
     /// The time begins now.
-    pub(super) fn new(time: Duration) -> Self {
+    pub(crate) fn new(time: Duration) -> Self {
         Self {
             time,
             alarm: Some(Deadline::after(Some(time)).alarm()),
@@ -26,12 +26,12 @@ impl TimeLimit {
     }
 
     /// Whether the time is up, and the caller has its answer.
-    pub(super) fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         self.alarm.is_none()
     }
 
     /// Ready once, when the time is up: with what the caller is told.
-    pub(super) fn poll_over(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
+    pub(crate) fn poll_over(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
         let Some(alarm) = &mut self.alarm else {
             return Poll::Pending;
         };

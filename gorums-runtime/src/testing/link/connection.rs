@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use tokio::time::{Instant, sleep};
 
-use crate::support::Mutex;
+use crate::util::Mutex;
 
 /// The resolution of tokio's timers. Senders work this far ahead, so that a busy link is never idle.
 const TICK: Duration = Duration::from_millis(1);

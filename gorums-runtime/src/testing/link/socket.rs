@@ -12,9 +12,9 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tonic::transport::server::{Connected, TcpConnectInfo};
 
 use super::connection::{Connection, Shared};
-use crate::support::Mutex;
+use crate::util::Mutex;
 
-/// One end of a connection over a [`Link`](super::Link).
+/// One end of a connection over a [`Link`](crate::testing::Link).
 ///
 /// Dropping a socket closes it as Linux does. Buffered data is still sent, unless the socket has unread data or receives
 /// more: then it discards its send buffer and resets the connection. After a reset, the peer's writes fail, and its reads

@@ -4,7 +4,8 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Link, Socket};
+use super::Link;
+use super::socket::Socket;
 
 const MS: Duration = Duration::from_millis(1);
 

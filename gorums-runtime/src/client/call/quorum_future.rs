@@ -1,0 +1,449 @@
+//! A quorum call in flight.
+
+use std::collections::HashSet;
+use std::fmt;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use futures::{FutureExt, StreamExt};
+use prost::Message;
+use smallvec::SmallVec;
+use tokio::time::Instant;
+use tokio_util::sync::WaitForCancellationFutureOwned;
+use tonic::{Code, Status};
+
+use super::decide::{Decide, Decided, Outstanding, Tally};
+use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
+use super::node_selection::Contacts;
+use super::poll_budget::Turn;
+use super::quorum::QuorumCall;
+use super::replies::{Replies, TooMany};
+use super::stub::Unsent;
+use crate::client::fan_out::{Arrived, Contacted, FanOut, PerNode, USUAL_NODES};
+use crate::client::nested::Withdrawal;
+use crate::client::node_state::NodeError;
+use crate::observe::telemetry::CallSpan;
+use crate::rpc::{Alarm, CallOutcome, Deadline, NodeId, Transport};
+use crate::util::{debug_fields, guard};
+
+/// The future of a [`QuorumCall`].
+#[must_use = "a call does nothing until it is awaited"]
+pub struct QuorumCallFuture<M: Decide<Q>, Q>(pub(super) FutureState<M, Q>);
+
+/// The future of a [`WithNodeIds`](crate::calls::WithNodeIds).
+#[must_use = "a call does nothing until it is awaited"]
+pub struct WithNodeIdsFuture<M: Decide<Q>, Q>(pub(super) FutureState<M, Q>);
+
+// Nothing is pinned in place: what needs a stable address is boxed.
+impl<M: Decide<Q>, Q> Unpin for QuorumCallFuture<M, Q> {}
+impl<M: Decide<Q>, Q> Unpin for WithNodeIdsFuture<M, Q> {}
+
+impl<M: Decide<Q>, Q> Future for QuorumCallFuture<M, Q> {
+    type Output = Result<M::Output, QuorumCallError>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        self.0
+            .poll(cx)
+            .map(|outcome| outcome.map(|(value, _)| value))
+    }
+}
+
+impl<M: Decide<Q>, Q> Future for WithNodeIdsFuture<M, Q> {
+    type Output = Result<Decided<M::Output>, QuorumCallError>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let decided = |(value, nodes): (_, Nodes)| Decided {
+            value,
+            node_ids: nodes.into_vec(),
+        };
+        self.0.poll(cx).map(|outcome| outcome.map(decided))
+    }
+}
+
+debug_fields!([M: Decide<Q>, Q] QuorumCallFuture<M, Q>, |it| (it.0));
+
+debug_fields!([M: Decide<Q>, Q] WithNodeIdsFuture<M, Q>, |it| (it.0));
+
+#[expect(
+    clippy::large_enum_variant,
+    reason = "to box what runs would be one more allocation for each call"
+)]
+pub(super) enum FutureState<M: Decide<Q>, Q> {
+    /// `None` while it starts, and once it has ended.
+    Ready(Option<QuorumCall<M, Q>>),
+    RunningCall(RunningCall<M, Q>, CallSpan),
+}
+
+impl<M: Decide<Q>, Q> FutureState<M, Q> {
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<(M::Output, Nodes), QuorumCallError>> {
+        if let Self::Ready(call) = self
+            && let Some(call) = call.take()
+        {
+            self.start(call)?;
+        }
+        // A running call is large, so it is polled in place.
+        let Self::RunningCall(running, span) = self else {
+            panic!("a quorum call was polled after it ended");
+        };
+        let end = ready!(span.in_scope(|| running.poll(cx)));
+        let outcome = span.in_scope(|| running.end(end));
+        let ended = match &outcome {
+            Ok(_) => CallOutcome::Decided,
+            Err(error) => error.kind().into(),
+        };
+        running.fan_out.end(ended);
+        span.end(ended);
+        *self = Self::Ready(None);
+        Poll::Ready(outcome)
+    }
+
+    #[inline]
+    fn start(&mut self, call: QuorumCall<M, Q>) -> Result<(), QuorumCallError> {
+        let (configuration, options) = (&call.unsent.configuration, &call.unsent.options);
+        let (id, nodes) = (configuration.id(), configuration.size());
+        let mut span = CallSpan::quorum_call(M::DESCRIPTOR, id, nodes, options.timeout);
+        match span.in_scope(|| RunningCall::start(call)) {
+            Ok(running) => *self = Self::RunningCall(running, span),
+            Err(error) => {
+                span.end(error.kind().into());
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl<M: Decide<Q>, Q> fmt::Debug for FutureState<M, Q> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Ready(Some(call)) => call.fmt(f),
+            Self::RunningCall(running, _) => write!(
+                f,
+                "{} (replies: {}, errors: {})",
+                M::DESCRIPTOR.full_name(),
+                running.replies.arrived(),
+                running.errors.len()
+            ),
+            Self::Ready(None) => f.write_str("ended"),
+        }
+    }
+}
+
+/// The nodes that have replied, in order of arrival.
+type Nodes = SmallVec<[NodeId; USUAL_NODES]>;
+
+/// A call that was sent, and what has come back so far.
+pub(super) struct RunningCall<M: Decide<Q>, Q> {
+    spec: Arc<Q>,
+    request: M::Request,
+    fan_out: FanOut<M::Reply>,
+    replies: Replies<M::Reply>,
+    nodes: Nodes,
+    errors: Vec<NodeError>,
+    /// The nodes that send no reply any more.
+    lost: Vec<NodeId>,
+    /// The nodes of a call that does not contact all of them at once.
+    contacts: Option<Box<ThriftyCall<M::Request>>>,
+    deadline: Deadline,
+    alarm: Alarm,
+    withdrawal: Withdrawal,
+    /// `None` over node streams, which end by themselves when the manager closes.
+    closing: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+    cancel_rest: bool,
+}
+
+/// What a thrifty call needs to contact further nodes.
+struct ThriftyCall<Request> {
+    contacts: Contacts,
+    per_node: Option<PerNode<Request>>,
+}
+
+/// How a call ends: with the decision, or without.
+type End<T> = Result<T, Undecided>;
+
+impl<M: Decide<Q>, Q> RunningCall<M, Q> {
+    /// Sends the call, unless it is thrifty: then the first poll contacts a quorum.
+    fn start(call: QuorumCall<M, Q>) -> Result<Self, QuorumCallError> {
+        let error = |cause: Undecided, contacted| {
+            QuorumCallError::new(M::DESCRIPTOR.full_name(), cause, 0, Vec::new())
+                .with_contacted(contacted)
+        };
+        let QuorumCall { unsent, spec } = call;
+        let Unsent {
+            configuration,
+            mut request,
+            mut per_node,
+            mut options,
+        } = unsent;
+        let now = Instant::now();
+        let deadline = options.deadline(now);
+        let cancel_rest = options.cancel_rest;
+        let withdrawal = options.withdrawal();
+        if configuration.tasks().is_closed() {
+            return Err(error(QuorumCallErrorKind::Closed.into(), 0));
+        }
+        if deadline.had_passed(now) {
+            return Err(error(QuorumCallErrorKind::DeadlineExceeded.into(), 0));
+        }
+        if options.is_withdrawn() {
+            return Err(error(QuorumCallErrorKind::Cancelled.into(), 0));
+        }
+        if options.thrifty.is_some() && !M::DESCRIPTOR.is_idempotent() {
+            return Err(error(QuorumCallErrorKind::NotIdempotent.into(), 0));
+        }
+        let size = configuration.size();
+        let thrifty = options.thrifty.take();
+        let contacts = thrifty.map(|thrifty| Contacts::new(thrifty, configuration.clone()));
+        let mut fan_out = FanOut::new::<M>(configuration, &mut request, options, deadline, now);
+        let mut replies = match M::DESCRIPTOR.streams_replies() {
+            true => Replies::streams_to_come(size, fan_out.reply_limit()),
+            false => Replies::to_come(size),
+        };
+        let mut lost = Vec::new();
+        if contacts.is_none() {
+            lost = guard(|| fan_out.contact::<M>(&request, per_node.as_mut(), Contacted::All))
+                .map_err(|panicked| error(panicked.into(), fan_out.contacted()))?;
+            replies.skip(lost.len());
+            let rest = Outstanding::new(fan_out.len(), &lost);
+            if !M::reachable(&spec, &replies, &rest) {
+                fan_out.end(CallOutcome::Incomplete);
+                return Err(error(
+                    QuorumCallErrorKind::Incomplete.into(),
+                    fan_out.contacted(),
+                ));
+            }
+        }
+        let nodes = fan_out.configuration();
+        let closing = (nodes.transport() == Transport::Grpc)
+            .then(|| Box::pin(nodes.tasks().closed().clone().cancelled_owned()));
+        let contacts = contacts.map(|contacts| Box::new(ThriftyCall { contacts, per_node }));
+        Ok(Self {
+            spec,
+            request,
+            fan_out,
+            replies,
+            nodes: Nodes::new(),
+            errors: Vec::new(),
+            lost,
+            contacts,
+            deadline,
+            alarm: deadline.alarm(),
+            withdrawal,
+            closing,
+            cancel_rest,
+        })
+    }
+
+    /// Contacts further nodes of a thrifty call, and others in place of those that are skipped.
+    #[cold]
+    fn contact(&mut self, mut nodes: Vec<usize>) {
+        let Some(ThriftyCall { contacts, per_node }) = self.contacts.as_deref_mut() else {
+            return;
+        };
+        while !nodes.is_empty() {
+            contacts.contacted(&nodes);
+            let next = Contacted::At(&nodes);
+            let skipped = self
+                .fan_out
+                .contact::<M>(&self.request, per_node.as_mut(), next);
+            self.replies.skip(skipped.len());
+            nodes.clear();
+            for node in skipped {
+                self.lost.push(node);
+                // The last round returns what is missing without all of them.
+                nodes = contacts.lost(node, None);
+            }
+        }
+    }
+
+    /// Contacts the first nodes of a thrifty call, or those that are left. Returns whether there were any.
+    fn contact_next(&mut self) -> bool {
+        let contacts = self.contacts.as_deref();
+        let next = contacts.map(|it| it.contacts.next()).unwrap_or_default();
+        let any = !next.is_empty();
+        self.contact(next);
+        any
+    }
+
+    /// Whether the call can still be decided.
+    fn is_reachable(&self) -> bool {
+        let contacts = self.contacts.as_deref();
+        let rest = contacts.map_or(0, |it| it.contacts.rest().len());
+        let rest = Outstanding::new(self.fan_out.len() + rest, &self.lost);
+        M::reachable(&self.spec, &self.replies, &rest)
+    }
+
+    /// Handles the outcomes that have arrived. Those that are ready when the deadline passes or the manager closes
+    /// still count, up to the number that one poll handles.
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End<M::Output>> {
+        let mut turn = Turn::default();
+        let goes_on = loop {
+            match self.fan_out.poll_next_unpin(cx) {
+                Poll::Ready(Some((node, arrived))) => {
+                    if let Some(end) = self.take(node, arrived, &mut turn) {
+                        return Poll::Ready(end);
+                    }
+                }
+                Poll::Ready(None) => match guard(|| self.contact_next()) {
+                    Ok(true) if self.is_reachable() => {}
+                    Ok(_) => return Poll::Ready(Err(self.undecided().into())),
+                    Err(panicked) => return Poll::Ready(Err(panicked.into())),
+                },
+                Poll::Pending => match self.poll_late(cx) {
+                    Poll::Ready(Ok(())) => {}
+                    Poll::Ready(Err(cause)) => return Poll::Ready(Err(cause)),
+                    Poll::Pending => break false,
+                },
+            }
+            if turn.is_over() {
+                break true;
+            }
+        };
+        if let Some(closing) = &mut self.closing
+            && closing.poll_unpin(cx).is_ready()
+        {
+            return Poll::Ready(Err(QuorumCallErrorKind::Closed.into()));
+        }
+        // On a busy runtime the timer may fire late.
+        if self.alarm.poll_unpin(cx).is_ready() || goes_on && self.deadline.has_passed() {
+            return Poll::Ready(Err(QuorumCallErrorKind::DeadlineExceeded.into()));
+        }
+        if self.withdrawal.poll_unpin(cx).is_ready() {
+            return Poll::Ready(Err(QuorumCallErrorKind::Cancelled.into()));
+        }
+        if goes_on {
+            cx.waker().wake_by_ref();
+        }
+        Poll::Pending
+    }
+
+    /// Contacts nodes in place of those that are late. Pending if there are none.
+    #[inline]
+    fn poll_late(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Undecided>> {
+        let Some(thrifty) = self.contacts.as_deref_mut() else {
+            return Poll::Pending;
+        };
+        let nodes = ready!(thrifty.contacts.poll_late(cx));
+        let contacted = guard(|| self.contact(nodes));
+        Poll::Ready(contacted.map_err(Undecided::from))
+    }
+
+    /// Handles what has arrived from a node. Returns the call's end if that ends it.
+    fn take(
+        &mut self,
+        node: NodeId,
+        arrived: Arrived<M::Reply>,
+        turn: &mut Turn,
+    ) -> Option<End<M::Output>> {
+        let reply = match arrived {
+            Ok(Some(reply)) => reply,
+            Ok(None) => return self.lose(node, None),
+            Err(error) => return self.fail(error),
+        };
+        if let Some(thrifty) = &mut self.contacts {
+            thrifty.contacts.replied(node);
+        }
+        let mut bytes = 0;
+        if M::DESCRIPTOR.streams_replies() {
+            bytes = reply.encoded_len();
+            turn.take(bytes);
+        }
+        match self.replies.push(node, reply, bytes) {
+            Ok(true) => self.nodes.push(node),
+            Ok(false) => {}
+            Err(TooMany(limit)) => {
+                let status = Status::resource_exhausted(format!(
+                    "the call holds too many of the node's replies: the limit is {} replies or {} bytes (reply_limit)",
+                    limit.replies, limit.bytes
+                ));
+                let error = self.fan_out.give_up(node, status)?;
+                return self.fail(error);
+            }
+        }
+        self.decide()
+    }
+
+    /// Runs the quorum function. Returns the call's end if it decides.
+    fn decide(&mut self) -> Option<End<M::Output>> {
+        let decision =
+            guard(|| M::decide(Tally::new(&*self.spec, &self.request, &mut self.replies)));
+        decision.map_err(Undecided::from).transpose()
+    }
+
+    /// Handles a node's error. Returns the call's end if that ends it.
+    fn fail(&mut self, error: NodeError) -> Option<End<M::Output>> {
+        let (node, code) = (error.node_id(), error.code());
+        self.errors.push(error);
+        // At the deadline, and when the manager closes, nodes fail because the call ends.
+        if self.replies.fail(node)
+            && self.undecided() == QuorumCallErrorKind::Incomplete
+            && let Some(end) = self.decide()
+        {
+            return Some(end);
+        }
+        self.lose(node, Some(code))
+    }
+
+    /// Handles that a node sends no reply any more, after an error with `code` if it failed. Returns the call's end if
+    /// that ends it.
+    fn lose(&mut self, node: NodeId, code: Option<Code>) -> Option<End<M::Output>> {
+        self.lost.push(node);
+        if let Some(thrifty) = &mut self.contacts {
+            let nodes = thrifty.contacts.lost(node, code);
+            if let Err(panicked) = guard(|| self.contact(nodes)) {
+                return Some(Err(panicked.into()));
+            }
+        }
+        (!self.is_reachable()).then(|| Err(self.undecided().into()))
+    }
+
+    /// Why a call ends when the remaining nodes cannot lead to a decision. The nodes have the deadline, too, and the
+    /// manager ends their connections, so their errors may arrive before the call's own timer fires.
+    fn undecided(&self) -> QuorumCallErrorKind {
+        if self.fan_out.configuration().tasks().is_closed() {
+            return QuorumCallErrorKind::Closed;
+        }
+        let late = |error: &NodeError| error.code() == Code::DeadlineExceeded;
+        if self.deadline.has_passed() && self.errors.iter().any(late) {
+            return QuorumCallErrorKind::DeadlineExceeded;
+        }
+        QuorumCallErrorKind::Incomplete
+    }
+
+    /// The nodes that were contacted, and have neither replied nor failed.
+    fn unanswered(&self) -> Vec<NodeId> {
+        let contacts = self.contacts.as_deref();
+        let rest = contacts.map(|it| it.contacts.rest()).unwrap_or_default();
+        let nodes = self.fan_out.configuration();
+        let rest = rest.into_iter().map(|index| nodes.node_at(index).id());
+        let ended = self.nodes.iter().chain(&self.lost).copied();
+        let others: HashSet<NodeId> = ended.chain(rest).collect();
+        let nodes = nodes.node_ids();
+        nodes.filter(|node| !others.contains(node)).collect()
+    }
+
+    fn end(&mut self, end: End<M::Output>) -> Result<(M::Output, Nodes), QuorumCallError> {
+        match end {
+            Ok(value) => {
+                if !self.cancel_rest {
+                    self.fan_out.let_go();
+                }
+                Ok((value, std::mem::take(&mut self.nodes)))
+            }
+            Err(cause) => {
+                let unanswered = self.unanswered();
+                if cause.kind == QuorumCallErrorKind::DeadlineExceeded {
+                    self.errors.extend(self.fan_out.withdraw(None));
+                }
+                let errors = std::mem::take(&mut self.errors);
+                let method = M::DESCRIPTOR.full_name();
+                let replied = std::mem::take(&mut self.nodes).into_vec();
+                let replies = std::mem::take(&mut self.replies);
+                let error = QuorumCallError::new(method, cause, replies.arrived(), errors)
+                    .with_contacted(self.fan_out.contacted());
+                Err(error.with_answers(replied, replies, unanswered))
+            }
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! Client-streaming RPCs to one node.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::client::GrpcService;
+
+use super::headers::RequestHead;
+use super::response::{replies, reply};
+use crate::client::node_state::NodeInfo;
+use crate::client::options::MessageOptions;
+use crate::net::channel::Link;
+use crate::rpc::status::normalise;
+use crate::rpc::{AnyCodec, AnyMessage, Deadline, Envelope, Receipt};
+use crate::util::Mutex;
+use crate::wire::{CallNumber, Capacity, FAILURES, Frame, Queue, QueueBody, RpcStatus};
+
+/// The number of streams kept open between calls. It stays below the 100 concurrent streams that HTTP/2 recommends that
+/// servers allow, so that a new stream never waits for an idle one.
+const MAX_OPEN_STREAMS: usize = 64;
+
+/// The limit on all streams, including closed ones that the node has not answered yet.
+const MAX_STREAMS: usize = 4096;
+
+/// The message streams to one node. Dropping it closes them; they still send their queued messages.
+#[derive(Debug)]
+pub(crate) struct MessageStreams {
+    info: Arc<NodeInfo>,
+    link: Link,
+    /// How many messages may wait on one stream before a detached call drops its own.
+    capacity: Capacity,
+    /// Least recently used first.
+    streams: Mutex<Vec<Arc<MessageStream>>>,
+}
+
+#[derive(Debug)]
+struct MessageStream {
+    head: Arc<RequestHead>,
+    queue: Arc<Queue>,
+    /// The number of messages enqueued. The node confirms them all at once, by its answer.
+    messages: AtomicUsize,
+    ended: CancellationToken,
+}
+
+impl MessageStreams {
+    /// Creates the streams to the node of `info`; none is open yet.
+    pub(crate) fn new(info: Arc<NodeInfo>, link: Link, limit: usize) -> Self {
+        Self {
+            info,
+            link,
+            capacity: Capacity {
+                messages: limit,
+                bytes: usize::MAX,
+            },
+            streams: Mutex::default(),
+        }
+    }
+
+    /// Enqueues `frame` on the stream of the method and group in `head`. Opens the stream if necessary. Returns its queue, and
+    /// whether the queue had capacity.
+    pub(super) fn send(
+        &self,
+        head: Arc<RequestHead>,
+        frame: &Frame,
+        number: CallNumber,
+        receipt: Receipt,
+    ) -> Result<(Arc<Queue>, bool), Status> {
+        let mut streams = self.streams.lock();
+        let mut previous = None;
+        if let Some(index) = streams
+            .iter()
+            .rposition(|stream| stream.head.has_same_handler(&head))
+        {
+            let stream = &streams[index];
+            // Counted first, so that a concurrent failure cannot miss the message.
+            stream.messages.fetch_add(1, Ordering::Relaxed);
+            if let Some(had_room) = stream.queue.push_one_way(frame, number, receipt.clone()) {
+                let queue = Arc::clone(&stream.queue);
+                streams[index..].rotate_left(1);
+                return Ok((queue, had_room));
+            }
+            stream.messages.fetch_sub(1, Ordering::Relaxed);
+            previous = Some(stream.ended.clone());
+        }
+
+        streams.retain(|stream| !stream.ended.is_cancelled());
+        if streams.len() >= MAX_STREAMS {
+            return Err(Status::resource_exhausted(format!(
+                "{MAX_STREAMS} message streams are waiting for the node; call fewer groups at once, or use node streams"
+            )));
+        }
+        if let Some(evicted) = streams.len().checked_sub(MAX_OPEN_STREAMS) {
+            streams[evicted].queue.close();
+        }
+        let queue = Arc::new(Queue::new(self.capacity));
+        queue.push_one_way(frame, number, receipt);
+        let stream = Arc::new(MessageStream {
+            head,
+            queue: Arc::clone(&queue),
+            messages: AtomicUsize::new(1),
+            ended: CancellationToken::new(),
+        });
+        streams.push(Arc::clone(&stream));
+        drop(streams);
+        let task = StreamTask {
+            stream,
+            info: Arc::clone(&self.info),
+            start: Instant::now(),
+        };
+        self.info.tasks.spawn(task.run(self.link.clone(), previous));
+        Ok((queue, true))
+    }
+
+    /// Half-closes all streams, and waits until they have ended.
+    pub(crate) async fn flush(&self) {
+        let streams = self.streams.lock().clone();
+        for stream in &streams {
+            stream.queue.close();
+        }
+        for stream in &streams {
+            stream.ended.cancelled().await;
+        }
+    }
+
+    /// Returns the number of messages on streams that have not ended.
+    pub(crate) fn unconfirmed(&self) -> usize {
+        let streams = self.streams.lock();
+        streams
+            .iter()
+            .filter(|stream| !stream.ended.is_cancelled())
+            .map(|stream| stream.messages.load(Ordering::Relaxed))
+            .sum()
+    }
+}
+
+impl Drop for MessageStreams {
+    fn drop(&mut self) {
+        for stream in self.streams.get_mut() {
+            stream.queue.close();
+        }
+    }
+}
+
+/// The task that runs one stream. The stream ends with it, even if the manager closes or the node is removed.
+struct StreamTask {
+    stream: Arc<MessageStream>,
+    info: Arc<NodeInfo>,
+    start: Instant,
+}
+
+impl StreamTask {
+    /// Sends the queued messages, and reports how the stream ends. To keep the messages in order, it first waits for the end of
+    /// the `previous` stream to the same handler.
+    async fn run(self, link: Link, previous: Option<CancellationToken>) {
+        if let Some(previous) = previous {
+            previous.cancelled().await;
+        }
+        match self.answer(&link).await {
+            Ok(()) if self.stream.queue.is_drained() => self.stream.ended.cancel(),
+            Ok(()) => self.fail(Status::unavailable(
+                "the server ended the stream of messages",
+            )),
+            Err(status) => self.fail(normalise(status, Deadline::none())),
+        }
+    }
+
+    /// Reports the messages that fail at the server, until the server ends the stream.
+    async fn answer(&self, link: &Link) -> Result<(), Status> {
+        let MessageStream { head, queue, .. } = &*self.stream;
+        let body = QueueBody::new(Arc::clone(queue), queue.stream());
+        let (response, _) = head.send(link, Body::new(body)).await?;
+        if !response.headers().contains_key(FAILURES) {
+            return reply(response, head).await.map(drop);
+        }
+        let (mut failures, mut failed) = (replies(response, head).await?, 0);
+        while let Some(failure) = failures.message().await? {
+            failed += 1;
+            match RpcStatus::decode_status(&failure) {
+                Ok(status) if failed <= self.stream.messages.load(Ordering::Relaxed) => {
+                    self.info.fail(Instant::now(), status);
+                }
+                _ => return Err(Status::internal("the node sent an invalid failure report")),
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails the queued messages, and reports those that were sent as possibly lost.
+    fn fail(&self, status: Status) {
+        let Self {
+            stream,
+            info,
+            start,
+        } = self;
+        let status = info.explain(status);
+        stream.queue.close();
+        if stream.queue.was_polled() {
+            info.report_loss(stream.messages.load(Ordering::Relaxed), &status);
+        }
+        // The sender of a queued message reports the failure itself.
+        if !stream.queue.fail(&status) && !info.is_closed() {
+            info.fail(*start, status);
+        }
+        stream.ended.cancel();
+    }
+}
+
+impl Drop for StreamTask {
+    fn drop(&mut self) {
+        if !self.stream.ended.is_cancelled() {
+            self.fail(self.info.ended());
+        }
+    }
+}
+
+/// Sends `requests` over `channel`, and returns the encoded reply. Dropping the future withdraws the call: the server sees
+/// that the stream is not whole.
+pub(crate) async fn upload(
+    channel: impl GrpcService<Body, Error = Status, ResponseBody = Body>,
+    requests: BoxStream<'static, AnyMessage>,
+    envelope: &Envelope,
+    options: &Arc<MessageOptions>,
+) -> Result<Bytes, Status> {
+    let head = RequestHead::new(envelope, Arc::clone(options));
+    let (mut client, request, path) = head.open(channel, requests).await?;
+    let reply = client.client_streaming(request, path, AnyCodec).await;
+    let reply = reply.map_err(|status| options.max_message_size.name(status, "message"))?;
+    Ok(reply.into_inner())
+}

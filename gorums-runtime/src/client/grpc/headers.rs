@@ -1,0 +1,163 @@
+//! The path and headers of a call's requests.
+
+use std::sync::Arc;
+
+use http::header::{CONTENT_TYPE, TE};
+use http::uri::PathAndQuery;
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, Version};
+use tonic::body::Body;
+use tonic::client::{Grpc, GrpcService};
+use tonic::metadata::MetadataMap;
+use tonic::{Request, Status};
+use tower::ServiceExt;
+
+use crate::client::options::{GROUP, MessageOptions};
+use crate::net::channel::{Link, send};
+use crate::rpc::status::{check_headers, unavailable};
+use crate::rpc::{Deadline, Envelope, MessageSize, ServerId};
+use crate::wire::FAILURES;
+
+pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
+
+/// Headers of responses, which mean nothing in requests.
+const NOT_IN_REQUESTS: [HeaderName; 3] = [
+    HeaderName::from_static("grpc-status"),
+    HeaderName::from_static("grpc-message"),
+    HeaderName::from_static("grpc-message-type"),
+];
+
+/// The path and headers of a call's requests, made once for all nodes.
+#[derive(Debug)]
+pub(crate) struct RequestHead {
+    path: PathAndQuery,
+    headers: HeaderMap,
+    deadline: Deadline,
+    options: Arc<MessageOptions>,
+}
+
+impl RequestHead {
+    pub(super) fn new(envelope: &Envelope, options: Arc<MessageOptions>) -> Self {
+        let mut headers = options.metadata.clone();
+        if let Some(metadata) = envelope.metadata() {
+            headers.extend(metadata.clone().into_headers());
+        }
+        if let Some((name, timeout)) = envelope.timeout() {
+            insert(&mut headers, HeaderName::from_static(name), timeout);
+        }
+        for name in NOT_IN_REQUESTS {
+            headers.remove(name);
+        }
+        headers.insert(TE, HeaderValue::from_static("trailers"));
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+        if let Some(encoding) = options.send_compressed {
+            insert(&mut headers, ENCODING, &encoding.to_string());
+        }
+        if !options.accept_compressed.is_empty() {
+            let accepted = options.accept_compressed.iter();
+            let accepted: String = accepted.map(|encoding| format!("{encoding},")).collect();
+            insert(&mut headers, ACCEPT_ENCODING, &(accepted + "identity"));
+        }
+        Self {
+            path: PathAndQuery::from_static(envelope.method.path()),
+            headers,
+            deadline: envelope.deadline,
+            options,
+        }
+    }
+
+    /// Asks the server to report each failed message of a message stream.
+    pub(super) fn request_failures(&mut self) {
+        self.headers.insert(FAILURES, HeaderValue::from_static("1"));
+    }
+
+    /// Checks that servers accept the headers.
+    pub(super) fn check(&self) -> Result<(), Status> {
+        check_headers(
+            self.path.as_str(),
+            &self.headers,
+            self.options.max_header_size,
+        )
+    }
+
+    pub(super) fn path(&self) -> &PathAndQuery {
+        &self.path
+    }
+
+    /// Returns whether both requests call the same method of the same group.
+    pub(super) fn has_same_handler(&self, other: &Self) -> bool {
+        self.path == other.path && self.headers.get(GROUP) == other.headers.get(GROUP)
+    }
+
+    pub(super) fn deadline(&self) -> Deadline {
+        self.deadline
+    }
+
+    /// The largest size of a reply.
+    pub(super) fn max_message_size(&self) -> MessageSize {
+        self.options.max_message_size
+    }
+
+    /// Creates a request with `body`. The connection adds the origin.
+    pub(super) fn request<B>(&self, body: B) -> http::Request<B> {
+        let mut request = http::Request::new(body);
+        *request.method_mut() = Method::POST;
+        *request.uri_mut() = Uri::from(self.path.clone());
+        *request.version_mut() = Version::HTTP_2;
+        *request.headers_mut() = self.headers.clone();
+        request
+    }
+
+    /// Sends a request with `body` on the channel of `link`, and waits for the head of the node's response.
+    pub(super) async fn send(
+        &self,
+        link: &Link,
+        body: Body,
+    ) -> Result<(http::Response<Body>, Option<ServerId>), Status> {
+        let mut channel = link.channel();
+        let ready = channel.ready().await;
+        ready.map_err(|error| unavailable(error.into()))?;
+        let mut response = send(channel, self.request(body)).await?;
+        let server = link.check_answer(&mut response)?;
+        Ok((response, server))
+    }
+
+    /// Waits until `service` is ready, and returns a client that uses it, with the arguments of a call with `message`.
+    pub(super) async fn open<S, T>(
+        &self,
+        service: S,
+        message: T,
+    ) -> Result<(Grpc<S>, Request<T>, PathAndQuery), Status>
+    where
+        S: GrpcService<Body, Error = Status>,
+    {
+        let mut client = self.client(service);
+        client.ready().await?;
+        let metadata = MetadataMap::from_headers(self.headers.clone());
+        let request = Request::from_parts(metadata, Default::default(), message);
+        Ok((client, request, self.path.clone()))
+    }
+
+    /// Returns a client that reads the responses of `service` as tonic does.
+    pub(super) fn client<S>(&self, service: S) -> Grpc<S> {
+        let most = self.options.max_message_size.most();
+        let mut client = Grpc::new(service)
+            .max_decoding_message_size(most)
+            .max_encoding_message_size(most);
+        if let Some(encoding) = self.options.send_compressed {
+            // This only announces the encoding, because the frame is already compressed.
+            client = client.send_compressed(encoding);
+        }
+        for encoding in &self.options.accept_compressed {
+            client = client.accept_compressed(*encoding);
+        }
+        client
+    }
+}
+
+fn insert(headers: &mut HeaderMap, name: HeaderName, value: &str) {
+    // Cannot fail: timeouts and the names of encodings are valid header values.
+    if let Ok(value) = HeaderValue::try_from(value) {
+        headers.insert(name, value);
+    }
+}

@@ -1,0 +1,12 @@
+//! The plain gRPC transport: each call to a node is an ordinary RPC, so a node can be any gRPC server.
+
+mod client_streaming;
+mod encode;
+mod headers;
+mod request;
+mod response;
+mod stragglers;
+
+pub(crate) use client_streaming::{MessageStreams, upload};
+pub(crate) use request::{EncodedReply, EncodedRequest};
+pub(crate) use stragglers::StragglerTasks;

@@ -1,0 +1,361 @@
+//! A manager's current nodes, and their creation from addresses.
+
+use std::collections::HashMap;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use super::error::ManagerError;
+use crate::client::configuration::Configuration;
+use crate::client::node::{Node, Shared};
+use crate::client::node_state::{NodeError, REMOVED};
+use crate::net::channel::{Endpoint, Link};
+use crate::net::dial::{ConnectionOptions, Connector};
+use crate::observe::telemetry;
+use crate::rpc::status::never_sent;
+use crate::rpc::{Address, NodeAddress, NodeId, NodeSpec};
+use crate::util::{RuntimeWatch, RwLock, Tasks};
+
+/// The nodes that a manager has at a time: no two with one id or one address. Clones are the same pool.
+#[derive(Clone, Debug)]
+pub(super) struct Pool(Arc<RwLock<Configuration>>);
+
+/// What has changed about the nodes.
+#[derive(Debug)]
+pub(crate) struct NodeChanges {
+    pub(crate) removed: Vec<NodeId>,
+    /// Those that were added or moved.
+    pub(crate) changed: Vec<Node>,
+}
+
+/// A node of the next set.
+enum Planned {
+    Kept(Node),
+    Moved(Node, Box<Destination>),
+    Added(Node),
+}
+
+impl Planned {
+    /// What makes `nodes` have a node at the destination.
+    fn new(
+        nodes: &Configuration,
+        destination: Destination,
+        dialer: &Dialer,
+    ) -> Result<Self, ManagerError> {
+        Ok(match nodes.node(destination.address.id) {
+            Ok(node) if node.is_at(&destination.address) => Self::Kept(node),
+            Ok(node) => {
+                let moved = dialer.destination_of(&node, &destination.address.name)?;
+                Self::Moved(node, Box::new(moved))
+            }
+            Err(_) => Self::Added(dialer.connect_lazy(destination)),
+        })
+    }
+
+    /// Returns the node, and whether it was added or moved.
+    fn carry_out(self) -> (Node, bool) {
+        match self {
+            Self::Kept(node) => (node, false),
+            Self::Moved(node, moved) => {
+                moved.take(&node);
+                (node, true)
+            }
+            Self::Added(node) => {
+                node.join();
+                (node, true)
+            }
+        }
+    }
+}
+
+/// Checks that a node at `address` can be added to `others`.
+fn check_addition<'a>(
+    others: impl Iterator<Item = &'a Node>,
+    address: &NodeAddress,
+) -> Result<(), ManagerError> {
+    let others: Vec<_> = others.map(|other| other.info().address()).collect();
+    check_distinct(others.iter().map(|other| &**other).chain([address]))
+}
+
+impl Pool {
+    pub(super) fn new(nodes: Configuration) -> Self {
+        nodes.nodes().for_each(Node::join);
+        Self(Arc::new(RwLock::new(nodes)))
+    }
+
+    /// The nodes, in the order in which they were added.
+    pub(super) fn current(&self) -> Configuration {
+        let nodes = self.0.read();
+        nodes.clone()
+    }
+
+    /// Adds a node. If several with the same id or address are added concurrently, one of them succeeds.
+    pub(super) fn add(&self, node: &Node) -> Result<(), ManagerError> {
+        let mut nodes = self.0.write();
+        check_addition(nodes.nodes(), &node.info().address())?;
+        node.join();
+        *nodes = nodes.with([node.clone()]);
+        Ok(())
+    }
+
+    /// Moves a node to another address, which no other node may have.
+    pub(super) fn set_address(&self, node: &Node, to: Destination) -> Result<(), ManagerError> {
+        let nodes = self.0.write();
+        let others = nodes.nodes().filter(|other| other.id() != node.id());
+        check_addition(others, &to.address)?;
+        to.take(node);
+        Ok(())
+    }
+
+    /// Makes a node be at the destination, which no other node may have.
+    pub(super) fn ensure(
+        &self,
+        destination: Destination,
+        dialer: &Dialer,
+    ) -> Result<Node, ManagerError> {
+        let mut nodes = self.0.write();
+        let id = destination.address.id;
+        let others = nodes.nodes().filter(|other| other.id() != id);
+        check_addition(others, &destination.address)?;
+        let (node, _) = Planned::new(&nodes, destination, dialer)?.carry_out();
+        // Changes nothing if they have it.
+        *nodes = nodes.with([node.clone()]);
+        Ok(node)
+    }
+
+    /// Makes the destinations the nodes, in this order.
+    pub(super) fn change_to(
+        &self,
+        destinations: Vec<Destination>,
+        dialer: &Dialer,
+    ) -> Result<NodeChanges, ManagerError> {
+        check_distinct(destinations.iter().map(|it| &it.address))?;
+        let mut nodes = self.0.write();
+        // What may fail comes first, so that nothing has changed then.
+        let planned = destinations.into_iter();
+        let planned = planned.map(|destination| Planned::new(&nodes, destination, dialer));
+        let planned: Vec<_> = planned.collect::<Result<_, ManagerError>>()?;
+        let mut changed = Vec::new();
+        let all = planned.into_iter().map(|planned| {
+            let (node, has_changed) = planned.carry_out();
+            changed.extend(has_changed.then(|| node.clone()));
+            node
+        });
+        let all = Configuration::of_manager(all.collect(), nodes.tasks().clone());
+        let before = std::mem::replace(&mut *nodes, all);
+        let removed = before.nodes().filter(|node| !nodes.contains(node.id()));
+        let removed = removed.inspect(|node| node.remove(REMOVED)).map(Node::id);
+        Ok(NodeChanges {
+            removed: removed.collect(),
+            changed,
+        })
+    }
+
+    /// Takes a node out and closes its connection.
+    pub(super) fn remove(&self, id: NodeId) -> Result<(), ManagerError> {
+        let mut nodes = self.0.write();
+        let node = nodes.node(id)?;
+        let rest = nodes.nodes().filter(|other| other.id() != id);
+        *nodes = Configuration::of_manager(rest.cloned().collect(), nodes.tasks().clone());
+        node.remove(REMOVED);
+        Ok(())
+    }
+}
+
+/// Makes the nodes of one manager, all with its settings.
+#[derive(Clone, Debug)]
+pub(super) struct Dialer {
+    connection: ConnectionOptions,
+    /// The node that is this process itself, and how it is connected to.
+    itself: Option<(NodeId, ConnectionOptions)>,
+    pub(super) shared: Shared,
+    /// The background work of all nodes.
+    pub(super) tasks: Tasks,
+    runtime_watch: RuntimeWatch,
+}
+
+/// Where a node is to be.
+pub(super) struct Destination {
+    pub(super) address: NodeAddress,
+    endpoint: Endpoint,
+    /// The node's background work.
+    tasks: Tasks,
+}
+
+impl Destination {
+    /// Moves `node` there: whatever uses the node is connected to it there from now on.
+    fn take(self, node: &Node) {
+        let link = self.endpoint.connect_lazy();
+        node.move_to(self.address, &link);
+    }
+}
+
+impl Dialer {
+    pub(super) fn new(
+        connection: ConnectionOptions,
+        shared: Shared,
+        itself: Option<(NodeId, Connector)>,
+    ) -> Self {
+        let tasks = Tasks::new();
+        Self {
+            shared,
+            itself: itself.map(|(id, connector)| (id, connection.in_process(connector))),
+            connection,
+            runtime_watch: RuntimeWatch::new(&tasks),
+            tasks,
+        }
+    }
+
+    /// Parses the `address` of a new node.
+    pub(super) fn destination(
+        &self,
+        id: NodeId,
+        address: &str,
+    ) -> Result<Destination, ManagerError> {
+        let destination = self.destination_with(id, address, self.tasks.child())?;
+        match self.tasks.is_closed() {
+            false => Ok(destination),
+            true => Err(ManagerError::Closed {
+                node: destination.address.spec(),
+            }),
+        }
+    }
+
+    /// Parses another `address` of `node`.
+    pub(super) fn destination_of(
+        &self,
+        node: &Node,
+        address: &str,
+    ) -> Result<Destination, ManagerError> {
+        self.destination_with(node.id(), address, node.tasks().clone())
+    }
+
+    fn destination_with(
+        &self,
+        id: NodeId,
+        address: &str,
+        tasks: Tasks,
+    ) -> Result<Destination, ManagerError> {
+        let address = node_address(id, address)?;
+        let options = match &self.itself {
+            Some((itself, options)) if *itself == id => options,
+            _ => &self.connection,
+        };
+        match Endpoint::new(&address, options, tasks.clone()) {
+            Ok(endpoint) => Ok(Destination {
+                address,
+                endpoint,
+                tasks,
+            }),
+            Err(source) => Err(ManagerError::InvalidOptions {
+                node: address.spec(),
+                source,
+            }),
+        }
+    }
+
+    /// The id that is derived from an address: from its IP address, for which a name is resolved, or from the path of a
+    /// socket. A name that cannot be resolved is an error, unless the node `may_be_down`: then the id follows from the name.
+    pub(super) async fn id_of(
+        &self,
+        address: &str,
+        may_be_down: bool,
+    ) -> Result<NodeId, ManagerError> {
+        let address = Address::trim(address);
+        let parsed = parse(address)?;
+        #[cfg(unix)]
+        if let Address::Unix(_) = parsed {
+            return Ok(NodeId::from_text(address));
+        }
+        let source = match self.look_up(&parsed).await {
+            Ok(socket) => return Ok(NodeId::from_address(socket)),
+            Err(source) => source,
+        };
+        let why = format!("{source}; give the node an id, which else follows from its IP address");
+        if may_be_down {
+            telemetry::unresolved(address, &why);
+            return Ok(NodeId::from_text(&address.to_ascii_lowercase()));
+        }
+        Err(ManagerError::InvalidAddress {
+            address: address.to_owned(),
+            source: io::Error::new(source.kind(), why),
+        })
+    }
+
+    /// The node, once it is connected to.
+    pub(super) async fn connect(&self, destination: Destination) -> Result<Node, NodeError> {
+        match destination.endpoint.connect(self.shared.transport).await {
+            Ok(link) => Ok(self.node(destination, link)),
+            Err(status) => {
+                let NodeAddress { id, name, .. } = destination.address;
+                Err(NodeError::new(id, name, never_sent(&status)))
+            }
+        }
+    }
+
+    /// The node, which is connected to when it is first called.
+    pub(super) fn connect_lazy(&self, destination: Destination) -> Node {
+        let link = destination.endpoint.connect_lazy();
+        self.node(destination, link)
+    }
+
+    fn node(&self, destination: Destination, link: Link) -> Node {
+        Node::new(
+            destination.address,
+            link,
+            None,
+            &self.shared,
+            destination.tasks,
+            self.runtime_watch.clone(),
+        )
+    }
+
+    /// The IP address from which the id of the node at `address` is derived: the first IPv4 one, or else the first.
+    async fn look_up(&self, address: &Address) -> io::Result<SocketAddr> {
+        let resolving = self.connection.resolver.resolve(address);
+        let resolved = tokio::time::timeout(self.connection.connect_timeout, resolving).await??;
+        let first = resolved.into_iter().min_by_key(SocketAddr::is_ipv6);
+        first.ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+}
+
+/// The address of a node with an id.
+pub(super) fn node_address(id: NodeId, address: &str) -> Result<NodeAddress, ManagerError> {
+    let address = NodeAddress {
+        id,
+        name: Arc::from(Address::trim(address)),
+        address: parse(address)?,
+    };
+    match id.get() {
+        0 => Err(ManagerError::ReservedId {
+            node: address.spec(),
+        }),
+        _ => Ok(address),
+    }
+}
+
+/// Checks that no two nodes have one id or one address.
+pub(super) fn check_distinct<'a>(
+    addresses: impl IntoIterator<Item = &'a NodeAddress>,
+) -> Result<(), ManagerError> {
+    let mut by_id: HashMap<NodeId, NodeSpec> = HashMap::new();
+    let mut by_address: HashMap<&Address, NodeSpec> = HashMap::new();
+    for address in addresses {
+        let second = address.spec();
+        if let Some(first) = by_address.insert(&address.address, second.clone()) {
+            return Err(ManagerError::DuplicateAddress { first, second });
+        }
+        if let Some(first) = by_id.insert(second.id, second.clone()) {
+            return Err(ManagerError::DuplicateId { first, second });
+        }
+    }
+    Ok(())
+}
+
+/// Parses an address (`host:port`).
+fn parse(address: &str) -> Result<Address, ManagerError> {
+    Address::parse(address).map_err(|source| ManagerError::InvalidAddress {
+        address: address.to_owned(),
+        source,
+    })
+}

@@ -1,0 +1,146 @@
+//! Graceful shutdown of a manager.
+
+use std::error::Error;
+use std::fmt;
+use std::time::Duration;
+
+use futures::future::join_all;
+
+use super::Manager;
+use crate::client::node::Node;
+use crate::rpc::NodeId;
+use crate::util::debug_is_text;
+
+impl Manager {
+    /// Waits up to `timeout` for the requests in flight, and then [closes](Self::close) the manager.
+    ///
+    /// Call this before the process exits. A quorum call returns while its stragglers are still on their way to the slower
+    /// nodes, and a one-way call returns before its message has arrived.
+    ///
+    /// It waits until each call with one reply has been answered or has failed, and until the nodes have confirmed all one-way
+    /// messages. It does not wait for streamed replies, or for calls that start later. New one-way calls fail. A node that is
+    /// down is not an error here: [`node_errors`](Self::node_errors) reports failed requests, as always.
+    ///
+    /// ```no_run
+    /// # async fn example(manager: gorums_runtime::Manager) {
+    /// if let Err(error) = manager.shutdown(std::time::Duration::from_secs(2)).await {
+    ///     eprintln!("warning: {error}");
+    /// }
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// If calls were still unanswered at the timeout, or one-way messages were not confirmed. The manager is closed either way.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future after its first poll closes the manager at once.
+    pub async fn shutdown(&self, timeout: Duration) -> Result<(), ShutdownError> {
+        if self.dialer.tasks.is_closed() {
+            return Ok(());
+        }
+        let _close = CloseOnDrop(self);
+        let nodes = self.configuration();
+        for node in nodes.nodes() {
+            node.info().drain.begin();
+            node.stream().track_calls();
+        }
+        let drained = nodes
+            .nodes()
+            .map(|node| node.tasks().closed().run_until_cancelled(drain(node)));
+        // The counts below tell whether it timed out.
+        let _ = tokio::time::timeout(timeout, join_all(drained)).await;
+        let unfinished: Vec<_> = nodes.nodes().filter_map(Unfinished::at).collect();
+        if unfinished.is_empty() {
+            Ok(())
+        } else {
+            Err(ShutdownError(unfinished))
+        }
+    }
+}
+
+async fn drain(node: &Node) {
+    let drain = &node.info().drain;
+    node.stream().flush().await;
+    node.message_streams().flush().await;
+    drain.one_way.wait().await;
+    drain.calls.wait().await;
+}
+
+struct CloseOnDrop<'a>(&'a Manager);
+
+impl Drop for CloseOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.close();
+    }
+}
+
+/// The requests that [`Manager::shutdown`] left unfinished. Their nodes may or may not have handled them.
+#[derive(Clone)]
+pub struct ShutdownError(Vec<Unfinished>);
+
+#[derive(Clone)]
+struct Unfinished {
+    node: NodeId,
+    calls: usize,
+    one_way: usize,
+}
+
+impl Unfinished {
+    fn at(node: &Node) -> Option<Self> {
+        let drain = &node.info().drain;
+        let calls = drain.calls.len();
+        let one_way = node.stream().unconfirmed()
+            + node.message_streams().unconfirmed()
+            + drain.one_way.len()
+            + drain.lost();
+        (calls + one_way > 0).then(|| Self {
+            node: node.id(),
+            calls,
+            one_way,
+        })
+    }
+}
+
+impl ShutdownError {
+    /// Returns the number of unanswered calls, summed over all nodes.
+    pub fn calls(&self) -> usize {
+        self.0.iter().map(|node| node.calls).sum()
+    }
+
+    /// Returns the number of unconfirmed one-way messages, summed over all nodes. It is an upper bound on the loss.
+    pub fn one_way(&self) -> usize {
+        self.0.iter().map(|node| node.one_way).sum()
+    }
+
+    /// Returns the nodes with unfinished requests.
+    pub fn node_ids(&self) -> impl ExactSizeIterator<Item = NodeId> {
+        self.0.iter().map(|unfinished| unfinished.node)
+    }
+}
+
+/// `shutdown left requests unfinished: node 3 (calls: 6, one-way messages: 0)`
+impl fmt::Display for ShutdownError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("shutdown left requests unfinished")?;
+        let mut separator = ':';
+        for Unfinished {
+            node,
+            calls,
+            one_way,
+        } in &self.0
+        {
+            write!(
+                f,
+                "{separator} node {node} (calls: {calls}, one-way messages: {one_way})"
+            )?;
+            separator = ';';
+        }
+        Ok(())
+    }
+}
+
+debug_is_text!(ShutdownError);
+
+impl Error for ShutdownError {}

@@ -1,0 +1,13 @@
+//! The client: nodes, configurations, the two transports and every kind of call.
+
+pub(crate) mod call;
+pub(crate) mod configuration;
+mod fan_out;
+mod grpc;
+pub(crate) mod manager;
+pub(crate) mod nested;
+pub(crate) mod node;
+pub(crate) mod node_state;
+pub(crate) mod options;
+pub(crate) mod stream;
+pub(crate) mod thrifty;

@@ -1,0 +1,7 @@
+//! Nested calls, which a handler makes while it serves another call.
+
+mod parent;
+mod self_deadlock;
+
+pub(crate) use parent::{Served, Serving, Withdrawal, current, is_nested};
+pub(crate) use self_deadlock::{KeptTurn, Waiter};

@@ -1,0 +1,100 @@
+//! Detection and repair of aliases: nodes of one manager that lead to the same server.
+//!
+//! Each call counts a server once by itself. This module reports the fault, and recovers from it if DNS was stale. The client
+//! cannot tell which node is the wrong one, so both stay connected until their names resolve to other addresses.
+
+use std::sync::{Arc, Weak};
+
+use tokio::time::{Instant, sleep};
+use tonic::Status;
+
+use crate::client::node_state::NodeInfo;
+use crate::net::channel::Link;
+use crate::net::dial::Backoff;
+use crate::observe::telemetry;
+use crate::util::Mutex;
+
+/// The nodes of one manager, for comparing their servers. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Aliases(Arc<Mutex<Vec<Weak<AliasWatch>>>>);
+
+/// One node's entry in [`Aliases`]. The node is compared with the others until this is dropped.
+#[derive(Debug)]
+pub(super) struct AliasWatch {
+    info: Arc<NodeInfo>,
+    link: Link,
+    nodes: Aliases,
+    /// Whether a task is running [`repair`](Self::repair).
+    is_repairing: Mutex<bool>,
+}
+
+impl Aliases {
+    pub(super) fn watch(&self, info: &Arc<NodeInfo>, link: &Link) -> Arc<AliasWatch> {
+        let watch = Arc::new(AliasWatch {
+            info: Arc::clone(info),
+            link: link.clone(),
+            nodes: self.clone(),
+            is_repairing: Mutex::new(false),
+        });
+        let weak = Arc::downgrade(&watch);
+        let mut nodes = self.0.lock();
+        nodes.retain(|node| node.strong_count() > 0);
+        nodes.push(weak.clone());
+        link.identify_servers(move || {
+            if let Some(node) = weak.upgrade()
+                && let Some(alias) = node.alias()
+            {
+                let status = same_server(&alias.info, &node.info);
+                alias.report(&status);
+                node.report(&status);
+            }
+        });
+        watch
+    }
+}
+
+impl AliasWatch {
+    /// Finds another node with the same server.
+    fn alias(&self) -> Option<Arc<Self>> {
+        let server = self.link.server()?;
+        let nodes = self.nodes.0.lock().clone();
+        nodes.iter().filter_map(Weak::upgrade).find(|other| {
+            other.link.server() == Some(server)
+                && other.info.id != self.info.id
+                && !other.info.is_closed()
+        })
+    }
+
+    /// Reports the node and starts its repair, unless that is already running.
+    fn report(self: &Arc<Self>, status: &Status) {
+        if !std::mem::replace(&mut *self.is_repairing.lock(), true) {
+            telemetry::same_server(self.info.id, status.message());
+            self.info.fail(Instant::now(), status.clone());
+            self.info.tasks.spawn(Arc::clone(self).repair());
+        }
+    }
+
+    /// Resolves the node's name, with back-off, for as long as the node has an alias.
+    async fn repair(self: Arc<Self>) {
+        let mut attempts = 0_u32;
+        loop {
+            self.link.abort_stale().await;
+            attempts = attempts.saturating_add(1);
+            sleep(Backoff::default().delay(attempts)).await;
+            let mut is_repairing = self.is_repairing.lock();
+            *is_repairing = self.alias().is_some();
+            if !*is_repairing {
+                return;
+            }
+        }
+    }
+}
+
+/// Creates the error for two nodes that lead to the same server.
+#[cold]
+pub(crate) fn same_server(first: &NodeInfo, second: &NodeInfo) -> Status {
+    let (first, second) = (first.address(), second.address());
+    Status::failed_precondition(format!(
+        "{first} and {second} are the same server, which counts once; check their addresses and DNS records"
+    ))
+}

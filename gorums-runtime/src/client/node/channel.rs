@@ -1,0 +1,118 @@
+//! The channel to a node, for tonic clients.
+
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::{BoxFuture, ready};
+use h2::Reason;
+use http_body::{Frame, SizeHint};
+use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOwned};
+use tonic::Status;
+use tonic::body::Body;
+use tonic::transport::Channel;
+use tower::Service;
+
+use super::Node;
+use crate::net::channel::{checked, send};
+use crate::rpc::status::{check_headers, normalise};
+use crate::rpc::{Deadline, introduce_like};
+use crate::util::debug_fields;
+
+/// The gRPC channel to a node, for use with any tonic client: `StorageClient::new(node.channel())`. [`Node::channel`]
+/// creates it. A cheap handle: clones share the connection.
+///
+/// It wraps tonic's own [`Channel`] and protects it from a faulty node. Headers or trailers that would make tonic panic
+/// are corrected. A call whose connection or stream breaks fails with `Unavailable`, whatever the transport's own
+/// error. A member of a system calls as that member, and a reply of another node than the expected one is an error, as
+/// with all other calls.
+///
+/// The channel, and each call in flight on it, keep the node connected.
+#[derive(Clone)]
+pub struct NodeChannel {
+    channel: Channel,
+    node: Node,
+}
+
+impl NodeChannel {
+    pub(crate) fn new(channel: Channel, node: Node) -> Self {
+        Self { channel, node }
+    }
+}
+
+impl Service<http::Request<Body>> for NodeChannel {
+    type Response = http::Response<Body>;
+    type Error = Status;
+    type Future = BoxFuture<'static, Result<Self::Response, Status>>;
+
+    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        let ready = self.channel.poll_ready(cx);
+        ready.map_err(|error| lost(&self.node, Status::from_error(error.into())))
+    }
+
+    fn call(&mut self, mut request: http::Request<Body>) -> Self::Future {
+        let node = self.node.clone();
+        introduce_like(&node.message_options().metadata, request.headers_mut());
+        let most = node.message_options().max_header_size;
+        if let Err(status) = check_headers(request.uri().path(), request.headers(), most) {
+            return ready(Err(status)).boxed();
+        }
+        // hyper goes on to send the requests of a call whose replies nobody reads any more.
+        let (request, reader) = withdrawable(request);
+        let channel = self.channel.clone();
+        // The clone has to be ready in place of the original.
+        let channel = std::mem::replace(&mut self.channel, channel);
+        async move {
+            let response = send(channel, request).await;
+            let mut response = response.map_err(|status| lost(&node, status))?;
+            node.link().check_answer(&mut response)?;
+            Ok(checked(response, Deadline::none(), (node, reader)))
+        }
+        .boxed()
+    }
+}
+
+/// The status of a call whose transport failed.
+fn lost(node: &Node, status: Status) -> Status {
+    node.info().explain(normalise(status, Deadline::none()))
+}
+
+debug_fields!(NodeChannel, |it| (it.node));
+
+/// The same request, which is cancelled when the guard is dropped.
+fn withdrawable(request: http::Request<Body>) -> (http::Request<Body>, DropGuard) {
+    let gone = CancellationToken::new();
+    let withdrawn = Box::pin(gone.clone().cancelled_owned());
+    let request = request.map(|body| Body::new(Withdrawable { body, withdrawn }));
+    (request, gone.drop_guard())
+}
+
+struct Withdrawable {
+    body: Body,
+    withdrawn: Pin<Box<WaitForCancellationFutureOwned>>,
+}
+
+impl http_body::Body for Withdrawable {
+    type Data = Bytes;
+    type Error = Box<dyn std::error::Error + Send + Sync>;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
+        if self.withdrawn.as_mut().poll(cx).is_ready() {
+            return Poll::Ready(Some(Err(h2::Error::from(Reason::CANCEL).into())));
+        }
+        let frame = Pin::new(&mut self.body).poll_frame(cx);
+        frame.map(|frame| frame.map(|frame| frame.map_err(Into::into)))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}

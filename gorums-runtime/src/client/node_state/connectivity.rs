@@ -1,0 +1,657 @@
+//! Tracks which nodes are connected.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::pin::Pin;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll};
+use std::time::SystemTime;
+
+use futures::stream::BoxStream;
+use futures::{Stream, StreamExt};
+use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
+use tonic::Status;
+
+use crate::rpc::NodeId;
+use crate::util::{debug_fields, debug_is_text};
+
+/// Which nodes of a manager are connected, and since when. [`Manager::connectivity`](crate::Manager::connectivity)
+/// creates it.
+///
+/// A node is connected while its [node stream](crate::Transport::NodeStream) is open. One in Go, which answers with its first
+/// reply only, counts as connected once it has had the stream for a quarter of a second. A manager opens the stream with
+/// the first call, or at once with [`keep_connected`](crate::ManagerBuilder::keep_connected). Connectivity says nothing
+/// about membership: a configuration has all its nodes, whether they are connected or not.
+///
+/// A cheap handle, which does not keep nodes connected. It follows nodes that are added and removed.
+///
+/// ```no_run
+/// # async fn example(manager: gorums_runtime::Manager) -> Result<(), Box<dyn std::error::Error>> {
+/// use std::time::Duration;
+///
+/// let connectivity = manager.connectivity();
+/// tokio::time::timeout(Duration::from_secs(10), connectivity.wait_for(2)).await??;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone)]
+pub struct Connectivity {
+    table: watch::Receiver<Table>,
+    closed: CancellationToken,
+}
+
+/// Whether a node is connected, since when, and why its connection failed last.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct NodeConnectivity {
+    /// The node's id.
+    pub node_id: NodeId,
+    /// The node's address as it was given.
+    pub address: String,
+    /// Whether the node is connected.
+    pub is_connected: bool,
+    /// Since when it is connected or disconnected.
+    pub since: SystemTime,
+    /// Why the latest connection, or attempt to connect, failed. A success does not clear it.
+    pub last_failure: Option<Status>,
+}
+
+/// A change of a node's connection.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum ConnectivityEvent {
+    /// The node is connected.
+    #[non_exhaustive]
+    Connected {
+        /// The node's id.
+        node_id: NodeId,
+        /// The node's address as it was given.
+        address: String,
+    },
+    /// The node is no longer connected.
+    #[non_exhaustive]
+    Disconnected {
+        /// The node's id.
+        node_id: NodeId,
+        /// The node's address as it was given.
+        address: String,
+        /// Why.
+        reason: Status,
+    },
+}
+
+impl ConnectivityEvent {
+    /// The id of the node whose connection has changed.
+    pub fn node_id(&self) -> NodeId {
+        match self {
+            Self::Connected { node_id, .. } | Self::Disconnected { node_id, .. } => *node_id,
+        }
+    }
+
+    /// Whether the node is connected now.
+    pub fn is_connected(&self) -> bool {
+        matches!(self, Self::Connected { .. })
+    }
+}
+
+/// The manager or system was closed while a condition on its nodes was awaited.
+#[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the manager was closed before enough nodes were connected")]
+pub struct Closed;
+
+debug_is_text!(Closed);
+
+impl Connectivity {
+    pub(crate) fn new(connections: &Connections, closed: CancellationToken) -> Self {
+        Self {
+            table: connections.subscribe(),
+            closed,
+        }
+    }
+
+    /// Returns the state of each node, in the order of their ids.
+    pub fn nodes(&self) -> Vec<NodeConnectivity> {
+        let table = self.table.borrow();
+        let state = |(&node_id, row): (&NodeId, &Row)| NodeConnectivity {
+            node_id,
+            address: row.address.to_string(),
+            is_connected: row.is_connected,
+            since: row.since,
+            last_failure: row.last_failure.clone(),
+        };
+        table.rows.iter().map(state).collect()
+    }
+
+    /// Returns the ids of the nodes that are connected now.
+    pub fn connected(&self) -> BTreeSet<NodeId> {
+        self.table.borrow().connected()
+    }
+
+    /// Returns whether the node is connected now.
+    pub fn is_connected(&self, id: NodeId) -> bool {
+        let table = self.table.borrow();
+        table.rows.get(&id).is_some_and(|row| row.is_connected)
+    }
+
+    /// Waits until at least `nodes` nodes are connected at once. In a system, these include the process itself.
+    ///
+    /// # Errors
+    ///
+    /// If the manager is closed first.
+    ///
+    /// # Cancel safety
+    ///
+    /// The future may be dropped at any time; `tokio::time::timeout` sets a deadline.
+    pub async fn wait_for(&self, nodes: usize) -> Result<(), Closed> {
+        self.wait_until(|connected| connected.len() >= nodes).await
+    }
+
+    /// Waits until `condition` holds for the ids of the connected nodes.
+    ///
+    /// # Errors
+    ///
+    /// If the manager is closed first.
+    ///
+    /// # Cancel safety
+    ///
+    /// The future may be dropped at any time; `tokio::time::timeout` sets a deadline.
+    pub async fn wait_until(
+        &self,
+        mut condition: impl FnMut(&BTreeSet<NodeId>) -> bool,
+    ) -> Result<(), Closed> {
+        let mut table = self.table.clone();
+        loop {
+            if self.closed.is_cancelled() {
+                return Err(Closed);
+            }
+            let connected = table.borrow_and_update().connected();
+            if condition(&connected) {
+                return Ok(());
+            }
+            let listeners = Arc::clone(&table.borrow().listeners);
+            tokio::select! {
+                biased;
+                () = listeners.notified() => {}
+                () = self.closed.cancelled() => return Err(Closed),
+                changed = table.changed() => changed.map_err(|_| Closed)?,
+            }
+        }
+    }
+
+    /// Returns the changes as a stream, which begins with an event for each node that is connected now.
+    ///
+    /// Any number of listeners have streams of their own. A listener that polls rarely misses no final state: of
+    /// several changes of one node it gets the last, preceded by the opposite one if the node was as it is now.
+    pub fn events(&self) -> ConnectivityEvents {
+        let listener = Listener {
+            table: self.table.clone(),
+            closed: self.closed.clone(),
+            seen: BTreeMap::new(),
+            pending: VecDeque::new(),
+        };
+        let events = futures::stream::unfold(listener, |mut listener| async move {
+            let event = listener.next().await?;
+            Some((event, listener))
+        });
+        ConnectivityEvents(events.fuse().boxed())
+    }
+}
+
+debug_fields!(Connectivity, |it| {
+    connected: it.connected(),
+});
+
+/// The changes of nodes' connections, in order. Ends after the manager is closed. [`Connectivity::events`] creates it.
+///
+/// # Cancel safety
+///
+/// The stream may be polled, left and polled again.
+#[must_use = "a stream does nothing unless it is polled"]
+pub struct ConnectivityEvents(BoxStream<'static, ConnectivityEvent>);
+
+impl Stream for ConnectivityEvents {
+    type Item = ConnectivityEvent;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.0.poll_next_unpin(cx)
+    }
+}
+
+debug_fields!(ConnectivityEvents, |_| {});
+
+/// Compares the table with what its listener has been told.
+struct Listener {
+    table: watch::Receiver<Table>,
+    closed: CancellationToken,
+    /// The rows that the listener knows.
+    seen: BTreeMap<NodeId, Row>,
+    pending: VecDeque<ConnectivityEvent>,
+}
+
+impl Listener {
+    async fn next(&mut self) -> Option<ConnectivityEvent> {
+        loop {
+            if let Some(event) = self.pending.pop_front() {
+                return Some(event);
+            }
+            let is_closed = self.closed.is_cancelled();
+            let any_connected = self.compare();
+            if !self.pending.is_empty() {
+                continue;
+            }
+            if is_closed && !any_connected {
+                return None;
+            }
+            let listeners = Arc::clone(&self.table.borrow().listeners);
+            tokio::select! {
+                biased;
+                () = listeners.notified() => {}
+                changed = self.table.changed() => changed.ok()?,
+                () = self.closed.cancelled(), if !is_closed => {}
+            }
+        }
+    }
+
+    /// Adds the events that lead from what the listener knows to what there is now. Returns whether any node is
+    /// connected.
+    fn compare(&mut self) -> bool {
+        let table = self.table.borrow_and_update();
+        let mut changes = Vec::new();
+        for (id, seen) in &self.seen {
+            if !table.rows.contains_key(id) && seen.is_connected {
+                let removed = Status::unavailable(table.reason);
+                changes.push((table.clock, disconnected(*id, seen, Some(removed))));
+            }
+        }
+        for (&id, row) in &table.rows {
+            let seen = self.seen.get(&id);
+            let was_connected = seen.is_some_and(|seen| seen.is_connected);
+            if seen.is_some_and(|seen| seen.changed == row.changed) {
+                continue;
+            }
+            if was_connected {
+                changes.push((row.changed, disconnected(id, row, None)));
+            }
+            if row.is_connected {
+                changes.push((row.changed, connected(id, row)));
+            }
+        }
+        // A stable sort: both events of one row stay in their order.
+        changes.sort_by_key(|(changed, _)| *changed);
+        self.pending
+            .extend(changes.into_iter().map(|(_, event)| event));
+        self.seen.clone_from(&table.rows);
+        table.rows.values().any(|row| row.is_connected)
+    }
+}
+
+fn connected(node_id: NodeId, row: &Row) -> ConnectivityEvent {
+    ConnectivityEvent::Connected {
+        node_id,
+        address: row.address.to_string(),
+    }
+}
+
+fn disconnected(node_id: NodeId, row: &Row, reason: Option<Status>) -> ConnectivityEvent {
+    let reason = reason.or_else(|| row.last_failure.clone());
+    ConnectivityEvent::Disconnected {
+        node_id,
+        address: row.address.to_string(),
+        reason: reason.unwrap_or_else(|| Status::unavailable("the node ended the stream")),
+    }
+}
+
+/// Why calls fail on a node that its manager has no longer.
+pub(crate) const REMOVED: &str = "the node was removed";
+
+/// Why calls fail on a client that is no longer connected.
+pub(crate) const DISCONNECTED: &str = "the client has disconnected";
+
+/// Whether each node of a manager is connected. Clones share the table.
+#[derive(Clone, Debug)]
+pub(crate) struct Connections(Arc<watch::Sender<Table>>);
+
+/// One row per node.
+#[derive(Debug)]
+pub(super) struct Table {
+    /// Why nodes that are no longer in the table are not connected.
+    reason: &'static str,
+    rows: BTreeMap<NodeId, Row>,
+    /// Counts all changes of all rows.
+    clock: u64,
+    /// Wakes listeners in a fixed order, which simulations rely on. `watch` alone wakes them in random order.
+    listeners: Arc<Notify>,
+}
+
+impl Table {
+    fn connected(&self) -> BTreeSet<NodeId> {
+        let connected = self.rows.iter().filter(|(_, row)| row.is_connected);
+        connected.map(|(&id, _)| id).collect()
+    }
+
+    fn tick(&mut self) -> u64 {
+        self.listeners.notify_waiters();
+        self.clock += 1;
+        self.clock
+    }
+}
+
+/// What the table says about one node.
+#[derive(Clone, Debug)]
+struct Row {
+    /// When the node was added, by the table's clock: an id that is used again belongs to another node.
+    added: u64,
+    address: Arc<str>,
+    is_connected: bool,
+    /// When that changed last, by the table's clock.
+    changed: u64,
+    /// When that changed last.
+    since: SystemTime,
+    last_failure: Option<Status>,
+}
+
+impl Connections {
+    /// The nodes of a manager, which are there until they are removed.
+    pub(crate) fn of_manager() -> Self {
+        Self::new(REMOVED)
+    }
+
+    /// The clients of a server, which are there while they are connected.
+    pub(crate) fn of_clients() -> Self {
+        Self::new(DISCONNECTED)
+    }
+
+    fn new(reason: &'static str) -> Self {
+        Self(Arc::new(watch::Sender::new(Table {
+            reason,
+            rows: BTreeMap::new(),
+            clock: 0,
+            listeners: Arc::default(),
+        })))
+    }
+
+    /// Creates the row of a node. It is not in the table yet.
+    pub(crate) fn row(&self, id: NodeId) -> ConnectionRow {
+        ConnectionRow {
+            connections: self.clone(),
+            id,
+            added: OnceLock::new(),
+            opened: AtomicU64::new(0),
+            failed: AtomicU64::new(0),
+        }
+    }
+
+    pub(super) fn subscribe(&self) -> watch::Receiver<Table> {
+        self.0.subscribe()
+    }
+}
+
+/// One node's row, for whoever runs its connection.
+#[derive(Debug)]
+pub(crate) struct ConnectionRow {
+    connections: Connections,
+    id: NodeId,
+    /// When the row was added. Unset before that.
+    added: OnceLock<u64>,
+    /// How often the node was connected to.
+    pub(crate) opened: AtomicU64,
+    /// How many connections, and attempts to connect, failed.
+    pub(crate) failed: AtomicU64,
+}
+
+impl ConnectionRow {
+    /// Adds the row to the table: the manager has the node now, at this `address`, and no other with its id.
+    pub(crate) fn add(&self, address: Arc<str>) {
+        self.connections.0.send_modify(|table| {
+            let added = table.tick();
+            if self.added.set(added).is_err() {
+                return;
+            }
+            let row = Row {
+                added,
+                address,
+                is_connected: false,
+                changed: added,
+                since: SystemTime::now(),
+                last_failure: None,
+            };
+            table.rows.insert(self.id, row);
+        });
+    }
+
+    /// Notes that the node is connected.
+    pub(crate) fn open(&self) {
+        self.opened.fetch_add(1, Ordering::Relaxed);
+        self.change(|row| row.is_connected = true);
+    }
+
+    /// Notes that the connection, or an attempt to connect, failed.
+    pub(crate) fn fail(&self, status: &Status) {
+        self.failed.fetch_add(1, Ordering::Relaxed);
+        self.change(|row| {
+            row.is_connected = false;
+            row.last_failure = Some(status.clone());
+        });
+    }
+
+    #[cfg(feature = "metrics")]
+    pub(crate) fn is_connected(&self) -> bool {
+        let table = self.connections.0.borrow();
+        let row = table.rows.get(&self.id).filter(|row| self.is(row));
+        row.is_some_and(|row| row.is_connected)
+    }
+
+    /// Notes that the node has another address, where it is not connected yet.
+    pub(crate) fn move_to(&self, address: Arc<str>) {
+        self.change(|row| row.address = address);
+    }
+
+    /// Removes the row.
+    pub(crate) fn remove(&self) {
+        self.connections.0.send_if_modified(|table| {
+            let is_here = table.rows.get(&self.id).is_some_and(|row| self.is(row));
+            if is_here {
+                table.rows.remove(&self.id);
+                table.tick();
+            }
+            is_here
+        });
+    }
+
+    /// Changes the row, and notifies listeners if the node was connected or disconnected by that.
+    fn change(&self, change: impl FnOnce(&mut Row)) {
+        self.connections.0.send_if_modified(|table| {
+            let Table {
+                rows,
+                clock,
+                listeners,
+                ..
+            } = table;
+            let Some(row) = rows.get_mut(&self.id).filter(|row| self.is(row)) else {
+                return false;
+            };
+            let was_connected = row.is_connected;
+            change(row);
+            let has_changed = row.is_connected != was_connected;
+            if has_changed {
+                listeners.notify_waiters();
+                *clock += 1;
+                row.changed = *clock;
+                row.since = SystemTime::now();
+            }
+            has_changed
+        });
+    }
+
+    /// Whether `row` is this one, and not that of another node that was given the id later.
+    fn is(&self, row: &Row) -> bool {
+        self.added.get() == Some(&row.added)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+    use tokio::task::unconstrained;
+
+    use super::*;
+
+    struct Fixture {
+        connections: Connections,
+        closed: CancellationToken,
+        connectivity: Connectivity,
+    }
+
+    fn fixture() -> Fixture {
+        let connections = Connections::of_manager();
+        let closed = CancellationToken::new();
+        Fixture {
+            connectivity: Connectivity::new(&connections, closed.clone()),
+            connections,
+            closed,
+        }
+    }
+
+    fn add(connections: &Connections, id: u32) -> ConnectionRow {
+        let row = connections.row(NodeId::new(id));
+        row.add("a:1".into());
+        row
+    }
+
+    /// The events that are ready: a node's id, negative if it is disconnected.
+    fn ready(events: &mut ConnectivityEvents) -> Vec<i64> {
+        let mut next = || unconstrained(events.next()).now_or_never().flatten();
+        let ids = std::iter::from_fn(&mut next).map(|event| {
+            let id = i64::from(event.node_id().get());
+            if event.is_connected() { id } else { -id }
+        });
+        ids.collect()
+    }
+
+    fn broken() -> Status {
+        Status::unavailable("the connection broke")
+    }
+
+    #[test]
+    fn each_listener_gets_all_events_in_order_and_a_late_one_the_present_state_first() {
+        let Fixture {
+            connections,
+            connectivity,
+            ..
+        } = fixture();
+        let rows = [1, 2, 3].map(|id| add(&connections, id));
+        let mut early = connectivity.events();
+        rows[2].open();
+        rows[0].open();
+        assert_eq!(ready(&mut early), [3, 1]);
+        let mut late = connectivity.events();
+        rows[2].fail(&broken());
+        rows[1].open();
+        assert_eq!(ready(&mut early), [-3, 2]);
+        assert_eq!(ready(&mut late), [1, 2]);
+        assert!(connectivity.is_connected(NodeId::new(2)));
+        assert!(!connectivity.is_connected(NodeId::new(3)));
+        let third = &connectivity.nodes()[2];
+        let failure = third.last_failure.as_ref().expect("it failed");
+        assert_eq!(failure.message(), "the connection broke");
+    }
+
+    #[test]
+    fn a_listener_that_polls_rarely_gets_the_final_state() {
+        let Fixture {
+            connections,
+            connectivity,
+            ..
+        } = fixture();
+        let row = add(&connections, 1);
+        let mut events = connectivity.events();
+        for _ in 0..10 {
+            row.open();
+            row.fail(&broken());
+        }
+        assert!(ready(&mut events).is_empty());
+        row.open();
+        assert_eq!(ready(&mut events), [1]);
+        for _ in 0..10 {
+            row.fail(&broken());
+            row.open();
+        }
+        assert_eq!(ready(&mut events), [-1, 1]);
+        row.fail(&broken());
+        assert_eq!(ready(&mut events), [-1]);
+    }
+
+    #[test]
+    fn a_node_that_is_removed_is_disconnected_and_its_old_handle_changes_nothing() {
+        let Fixture {
+            connections,
+            connectivity,
+            ..
+        } = fixture();
+        let old = add(&connections, 1);
+        old.open();
+        let mut events = connectivity.events();
+        assert_eq!(ready(&mut events), [1]);
+        old.remove();
+        let new = add(&connections, 1);
+        old.open();
+        assert!(!connectivity.is_connected(NodeId::new(1)));
+        assert_eq!(ready(&mut events), [-1]);
+        new.open();
+        old.fail(&broken());
+        old.remove();
+        assert!(connectivity.is_connected(NodeId::new(1)));
+        assert_eq!(ready(&mut events), [1]);
+    }
+
+    #[test]
+    fn events_end_after_the_manager_is_closed_and_its_nodes_are_disconnected() {
+        let Fixture {
+            connections,
+            closed,
+            connectivity,
+        } = fixture();
+        let row = add(&connections, 1);
+        row.open();
+        let mut events = connectivity.events();
+        assert_eq!(ready(&mut events), [1]);
+        closed.cancel();
+        assert!(unconstrained(events.next()).now_or_never().is_none());
+        row.fail(&Status::unavailable("the manager is closed"));
+        assert_eq!(ready(&mut events), [-1]);
+        assert!(
+            unconstrained(events.next())
+                .now_or_never()
+                .flatten()
+                .is_none()
+        );
+    }
+
+    #[tokio::test]
+    async fn a_wait_ends_when_its_condition_holds_and_fails_when_the_manager_is_closed() {
+        let Fixture {
+            connections,
+            closed,
+            connectivity,
+        } = fixture();
+        let rows = [1, 2].map(|id| add(&connections, id));
+        assert_eq!(connectivity.wait_for(0).await, Ok(()));
+        let waiting = connectivity.wait_for(2);
+        let connecting = async {
+            for row in &rows {
+                tokio::task::yield_now().await;
+                row.open();
+            }
+        };
+        let (waited, ()) = tokio::join!(waiting, connecting);
+        assert_eq!(waited, Ok(()));
+        let closing = async {
+            tokio::task::yield_now().await;
+            closed.cancel();
+        };
+        let (waited, ()) = tokio::join!(connectivity.wait_for(3), closing);
+        assert_eq!(waited, Err(Closed));
+        assert_eq!(connectivity.wait_for(0).await, Err(Closed));
+    }
+}

@@ -1,0 +1,284 @@
+//! The state that a node shares with its connections and streams: address, latency and errors.
+//!
+//! Streams hold this state instead of a node handle, which would keep the node alive.
+
+mod connectivity;
+mod drain;
+mod error;
+
+pub use connectivity::{
+    Closed, Connectivity, ConnectivityEvent, ConnectivityEvents, NodeConnectivity,
+};
+pub(crate) use connectivity::{Connections, DISCONNECTED, REMOVED};
+pub(crate) use error::{Listed, Reports};
+pub use error::{NodeError, NodeErrors};
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, SystemTime};
+
+use tokio::time::Instant;
+use tonic::{Code, Status};
+
+use self::connectivity::ConnectionRow;
+use self::drain::Drain;
+use crate::client::options::MessageOptions;
+use crate::observe::metrics::NodeMeter;
+use crate::observe::telemetry;
+use crate::rpc::status::bounded;
+use crate::rpc::{NodeAddress, NodeId, Transport};
+use crate::util::{Mutex, RwLock, Tasks};
+
+/// What one node shares with its connection and its streams.
+#[derive(Debug)]
+pub(crate) struct NodeInfo {
+    pub(crate) id: NodeId,
+    /// Where it is now.
+    address: RwLock<Arc<NodeAddress>>,
+    /// How calls travel to the node.
+    pub(crate) transport: Transport,
+    /// How messages to and from the node are sent, as with all nodes of its manager.
+    pub(crate) messages: Arc<MessageOptions>,
+    /// Where the nodes of the manager report their errors.
+    pub(crate) reports: Reports,
+    pub(crate) observations: Observations,
+    /// Whether the node is connected, for whoever asks the manager.
+    pub(crate) connection: ConnectionRow,
+    /// The node's background work.
+    pub(crate) tasks: Tasks,
+    pub(crate) drain: Drain,
+    /// Why the node was removed. Unset before that.
+    removed: OnceLock<&'static str>,
+    /// Whether the last handle to the node was dropped, so that its failures interest nobody.
+    dropped: AtomicBool,
+}
+
+impl NodeInfo {
+    pub(crate) fn new(
+        address: NodeAddress,
+        transport: Transport,
+        messages: Arc<MessageOptions>,
+        reports: Reports,
+        connection: ConnectionRow,
+        tasks: Tasks,
+    ) -> Self {
+        let observations = Observations::new(messages.meter.node());
+        Self {
+            id: address.id,
+            address: RwLock::new(Arc::new(address)),
+            transport,
+            messages,
+            reports,
+            observations,
+            connection,
+            tasks,
+            drain: Drain::default(),
+            removed: OnceLock::new(),
+            dropped: AtomicBool::new(false),
+        }
+    }
+
+    /// The node's id, and where it is now.
+    pub(crate) fn address(&self) -> Arc<NodeAddress> {
+        Arc::clone(&self.address.read())
+    }
+
+    /// Notes that the node is at another address from now on.
+    pub(crate) fn move_to(&self, address: NodeAddress) {
+        self.connection.move_to(Arc::clone(&address.name));
+        *self.address.write() = Arc::new(address);
+    }
+
+    /// Records and reports that a call that was sent at `sent` failed. Returns the status that its caller gets.
+    pub(crate) fn fail(&self, sent: Instant, status: Status) -> Status {
+        self.report(sent, self.explain(status))
+    }
+
+    /// Reports that a stream ended with `cause` before the node confirmed this many one-way `messages`.
+    pub(crate) fn report_loss(&self, messages: usize, cause: &Status) {
+        self.drain.record_loss(messages);
+        let cause = self.explain(cause.clone());
+        let why = cause.message();
+        let text = format!("up to {messages} one-way messages were lost with their stream: {why}");
+        self.report(Instant::now(), Status::new(cause.code(), text));
+    }
+
+    fn report(&self, sent: Instant, status: Status) -> Status {
+        let status = bounded(status);
+        if self.dropped.load(Ordering::SeqCst) {
+            return status;
+        }
+        telemetry::failed(&self.address(), sent.elapsed(), &status);
+        self.observations.fail(status.clone());
+        self.reports.report(|| self.error(status.clone()));
+        status
+    }
+
+    /// The error of a call that failed on the node.
+    pub(crate) fn error(&self, status: Status) -> NodeError {
+        NodeError::new(self.id, Arc::clone(&self.address().name), status)
+    }
+
+    /// The status of a failed call: if this side closed the node's connection, it says so.
+    pub(crate) fn explain(&self, status: Status) -> Status {
+        match status.code() {
+            Code::Unavailable if self.is_closed() => self.ended(),
+            _ => status,
+        }
+    }
+
+    /// Whether this side has closed the node's connection.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.tasks.closed().is_cancelled()
+    }
+
+    /// The status of calls once the node's background work has ended.
+    pub(crate) fn ended(&self) -> Status {
+        Status::unavailable(*self.removed.get().unwrap_or(&"the manager is closed"))
+    }
+
+    /// Ends the recording and reporting of failures: the last handle to the node is dropped.
+    pub(crate) fn drop_handle(&self) {
+        self.dropped.store(true, Ordering::SeqCst);
+    }
+
+    /// Closes the node's connection for good, for the `reason` given, which calls on it fail with.
+    pub(crate) fn remove(&self, reason: &'static str) {
+        let _ = self.removed.set(reason);
+        self.connection.remove();
+        self.tasks.close();
+    }
+}
+
+/// The weight of a new measurement in the moving average of a latency, as in Gorums (2026).
+const WEIGHT: f64 = 0.2;
+
+/// What calls have measured of one node: how fast it answers, and how it failed last.
+#[derive(Debug)]
+#[repr(align(128))]
+pub(crate) struct Observations {
+    /// In nanoseconds.
+    latency: AtomicU64,
+    /// In nanoseconds.
+    opening_time: AtomicU64,
+    last_error: Mutex<Option<LastError>>,
+    meter: NodeMeter,
+}
+
+/// How a node failed last.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct LastError {
+    /// The status that a call failed with.
+    pub status: Status,
+    /// When it failed.
+    pub at: SystemTime,
+}
+
+impl Observations {
+    const UNMEASURED: u64 = u64::MAX;
+
+    /// None yet. `meter` counts them, too.
+    pub(crate) fn new(meter: NodeMeter) -> Self {
+        Self {
+            latency: AtomicU64::new(Self::UNMEASURED),
+            opening_time: AtomicU64::new(Self::UNMEASURED),
+            last_error: Mutex::new(None),
+            meter,
+        }
+    }
+
+    /// Records a failure.
+    pub(crate) fn fail(&self, status: Status) {
+        self.meter.fail(&status);
+        *self.last_error.lock() = Some(LastError {
+            status,
+            at: SystemTime::now(),
+        });
+    }
+
+    pub(crate) fn latency(&self) -> Option<Duration> {
+        Self::measured(&self.latency)
+    }
+
+    pub(crate) fn opening_time(&self) -> Option<Duration> {
+        Self::measured(&self.opening_time)
+    }
+
+    pub(crate) fn last_error(&self) -> Option<LastError> {
+        self.last_error.lock().clone()
+    }
+
+    /// Whether somebody counts each reply, or sees it. Otherwise one of those that arrive together is enough.
+    pub(crate) fn sees_each(&self) -> bool {
+        self.meter.is_on() || telemetry::shows_replies()
+    }
+
+    /// Records the time until a reply.
+    pub(crate) fn measure(&self, latency: Duration) {
+        self.meter.reply(latency);
+        let nanoseconds = Self::nanoseconds(latency);
+        let average = |before| {
+            Some(match before {
+                Self::UNMEASURED => nanoseconds,
+                before => (before as f64 * (1.0 - WEIGHT) + nanoseconds as f64 * WEIGHT) as u64,
+            })
+        };
+        // Concurrent measurements all count, in any order. It never fails, since there is always an average.
+        let _ = self
+            .latency
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, average);
+    }
+
+    /// What else counts the replies and failures.
+    pub(crate) fn meter(&self) -> &NodeMeter {
+        &self.meter
+    }
+
+    /// Records the time to open a stream.
+    pub(crate) fn open(&self, time: Duration) {
+        self.opening_time
+            .store(Self::nanoseconds(time), Ordering::Relaxed);
+    }
+
+    fn nanoseconds(time: Duration) -> u64 {
+        let nanoseconds = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+        nanoseconds.min(Self::UNMEASURED - 1)
+    }
+
+    fn measured(nanoseconds: &AtomicU64) -> Option<Duration> {
+        match nanoseconds.load(Ordering::Relaxed) {
+            Self::UNMEASURED => None,
+            nanoseconds => Some(Duration::from_nanos(nanoseconds)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_latency_is_unmeasured_then_the_first_measurement_then_a_moving_average() {
+        let observations = Observations::new(NodeMeter::default());
+        assert_eq!(observations.latency(), None);
+        observations.measure(Duration::from_millis(10));
+        assert_eq!(observations.latency(), Some(Duration::from_millis(10)));
+        observations.measure(Duration::from_millis(20));
+        assert_eq!(observations.latency(), Some(Duration::from_millis(12)));
+        observations.measure(Duration::MAX);
+        assert!(observations.latency() > Some(Duration::from_secs(1)));
+    }
+
+    #[test]
+    fn a_success_is_measured_and_a_failure_is_kept() {
+        let observations = Observations::new(NodeMeter::default());
+        observations.fail(Status::internal("broken"));
+        assert_eq!(observations.latency(), None);
+        let last = observations.last_error().expect("a failure");
+        assert_eq!(last.status.message(), "broken");
+        observations.measure(Duration::from_millis(5));
+        assert_eq!(observations.latency(), Some(Duration::from_millis(5)));
+        assert!(observations.last_error().is_some());
+    }
+}

@@ -1,0 +1,133 @@
+//! Options and limits for sending and receiving messages.
+
+use std::time::Duration;
+
+use http::HeaderMap;
+use tonic::codec::CompressionEncoding;
+
+use super::interceptor::ClientInterceptors;
+use crate::observe::metrics::ClientMeter;
+use crate::rpc::{MessageSize, Side};
+use crate::util::{debug_fields, metadata_keys};
+
+/// What the messages to and from the nodes of one manager have in common.
+#[derive(Clone)]
+pub(crate) struct MessageOptions {
+    /// The metadata of every call.
+    pub(crate) metadata: HeaderMap,
+    /// The most bytes of a request's headers, as HTTP/2 counts them.
+    pub(crate) max_header_size: usize,
+    pub(crate) max_message_size: MessageSize,
+    /// The limit on the replies of one node that a call holds.
+    pub(crate) reply_limit: ReplyLimit,
+    /// The interval at which nodes are asked to send something on their streams, if any.
+    pub(crate) stream_keep_alive: Option<Duration>,
+    pub(crate) send_compressed: Option<CompressionEncoding>,
+    pub(crate) accept_compressed: Vec<CompressionEncoding>,
+    /// What is around every call.
+    pub(crate) interceptors: ClientInterceptors,
+    /// What measures every call.
+    pub(crate) meter: ClientMeter,
+}
+
+impl MessageOptions {
+    /// What most servers accept by default, those of this crate among them.
+    pub(crate) const MAX_HEADER_SIZE: usize = 16 * 1024;
+    pub(crate) const STREAM_KEEP_ALIVE: Duration = Duration::from_secs(5);
+
+    /// No metadata, and nothing compressed.
+    pub(crate) fn new(max_message_size: usize) -> Self {
+        Self {
+            metadata: HeaderMap::new(),
+            max_header_size: Self::MAX_HEADER_SIZE,
+            max_message_size: MessageSize::new(max_message_size, Side::Client),
+            reply_limit: ReplyLimit::default(),
+            stream_keep_alive: Some(Self::STREAM_KEEP_ALIVE),
+            send_compressed: None,
+            accept_compressed: Vec::new(),
+            interceptors: ClientInterceptors::default(),
+            meter: ClientMeter::default(),
+        }
+    }
+}
+
+debug_fields!(MessageOptions, |it| {
+    metadata_keys: metadata_keys(&it.metadata),
+    max_header_size: it.max_header_size,
+    max_message_size: it.max_message_size,
+    reply_limit: it.reply_limit,
+    stream_keep_alive: it.stream_keep_alive,
+    send_compressed: it.send_compressed,
+    accept_compressed: it.accept_compressed,
+    interceptors: it.interceptors,
+});
+
+/// How many replies of one node, and how many bytes of them, one call holds. If a node sends more, the call fails on
+/// that node alone.
+///
+/// A reply of any size is accepted if the call holds no other reply of its node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ReplyLimit {
+    pub(crate) replies: usize,
+    pub(crate) bytes: usize,
+}
+
+/// The replies of one node that a call holds.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Held {
+    replies: usize,
+    bytes: usize,
+}
+
+impl ReplyLimit {
+    /// Whether a call that holds `held` may accept a reply of `bytes` bytes.
+    pub(crate) fn admits(&self, held: &Held, bytes: usize) -> bool {
+        let fits = held.replies < self.replies && held.bytes.saturating_add(bytes) <= self.bytes;
+        fits || held.replies == 0
+    }
+}
+
+impl Default for ReplyLimit {
+    /// 16,384 replies and 64 MiB.
+    fn default() -> Self {
+        Self {
+            replies: 16_384,
+            bytes: 64 * 1024 * 1024,
+        }
+    }
+}
+
+impl Held {
+    pub(crate) fn add(&mut self, bytes: usize) {
+        self.replies += 1;
+        self.bytes += bytes;
+    }
+
+    pub(crate) fn remove(&mut self, bytes: usize) {
+        self.replies = self.replies.saturating_sub(1);
+        self.bytes = self.bytes.saturating_sub(bytes);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_has_room_for_so_many_replies_and_bytes_and_for_one_of_any_size() {
+        let limit = ReplyLimit {
+            replies: 3,
+            bytes: 100,
+        };
+        let mut held = Held::default();
+        assert!(limit.admits(&held, 1000));
+        held.add(60);
+        assert!(limit.admits(&held, 40));
+        assert!(!limit.admits(&held, 41));
+        held.add(20);
+        held.add(20);
+        assert!(!limit.admits(&held, 0));
+        held.remove(60);
+        assert!(limit.admits(&held, 60));
+    }
+}

@@ -1,0 +1,10 @@
+//! Call options, message options and client interceptors.
+
+mod call;
+mod interceptor;
+mod message;
+
+pub use call::CallOptions;
+pub(crate) use call::{GROUP, option_methods};
+pub use interceptor::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
+pub(crate) use message::{Held, MessageOptions, ReplyLimit};

@@ -1,0 +1,61 @@
+//! Streams that finish their calls after a GOAWAY.
+
+use std::task::{Context, Poll, Waker};
+
+use super::unacked::Unread;
+use crate::wire::{FOLLOWS, Head, QueueState};
+
+/// A stream that takes no new requests. It stays open until its calls have ended, so that they can be cancelled.
+#[derive(Debug)]
+pub(super) struct DrainingStream {
+    /// Holds control messages only.
+    pub(super) queue: QueueState,
+    pub(super) unread: Unread,
+    /// The number of unanswered requests.
+    in_flight: usize,
+    /// The task that closes the stream once it is idle.
+    closer: Option<Waker>,
+}
+
+impl DrainingStream {
+    /// Starts to drain the stream of `queue`, and tells the server that no more requests follow on it.
+    pub(super) fn new(mut queue: QueueState, unread: Unread, in_flight: usize) -> Self {
+        let last_request = Head {
+            entry: Some((FOLLOWS, "")),
+            ..Head::default()
+        };
+        // Encoding fails only for oversized messages.
+        if let Ok(frame) = last_request.alone() {
+            queue.push(&frame, None, None);
+        }
+        Self {
+            queue,
+            unread,
+            in_flight,
+            closer: None,
+        }
+    }
+
+    /// Records that a request on this stream was answered or cancelled.
+    pub(super) fn end_request(&mut self) {
+        self.in_flight -= 1;
+        if let Some(closer) = self.closer.take_if(|_| self.in_flight == 0) {
+            closer.wake();
+        }
+    }
+
+    /// Ends the stream's request body. Returns how many one-way messages may be lost.
+    pub(super) fn end(mut self) -> u64 {
+        self.queue.close();
+        self.unread.end_stream()
+    }
+
+    /// Returns `Ready` when no request is in flight.
+    pub(super) fn poll_idle(&mut self, cx: &Context<'_>) -> Poll<()> {
+        if self.in_flight == 0 {
+            return Poll::Ready(());
+        }
+        self.closer = Some(cx.waker().clone());
+        Poll::Pending
+    }
+}

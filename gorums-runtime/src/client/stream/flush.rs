@@ -1,0 +1,51 @@
+//! Confirmation of one-way messages at shutdown.
+//!
+//! A server dispatches requests in order, so any reply confirms the messages before its request. The client therefore sends
+//! an empty request as a barrier. A half-close would wait for calls with streamed replies and for reverse calls, too.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+
+use tokio::time::Instant;
+use tonic::{Code, Status};
+
+use super::driver::Driver;
+use super::reply_channel::{Event, Inbox};
+use super::state::{Request, Sender};
+use crate::client::options::ReplyLimit;
+use crate::wire::{FLUSH, Head, MethodName};
+
+impl Driver {
+    /// Waits until the node has confirmed all one-way messages, or cannot do so.
+    pub(super) async fn flush(self: &Arc<Self>) {
+        // A barrier confirms nothing if GOAWAY moves it to the next stream.
+        while self.pipeline.lock().unconfirmed() > 0 && self.barrier().await.is_ok() {}
+        loop {
+            let drained = self.drained.notified();
+            if self.pipeline.lock().unconfirmed_on_draining() == 0 {
+                return;
+            }
+            drained.await;
+        }
+    }
+
+    async fn barrier(self: &Arc<Self>) -> Result<(), Status> {
+        let number = self.numbers.call();
+        let frame = Head {
+            number: number.get(),
+            method: Some(MethodName::Of(&FLUSH)),
+            ..Head::default()
+        }
+        .alone()?;
+        let (inbox, mut mail) = Inbox::new(&FLUSH, 1, ReplyLimit::default());
+        let sender = Sender::Call(number, Request::new(&inbox, 0, Instant::now(), false));
+        let is_first = self.pipeline.lock().send_barrier(frame, sender);
+        self.run_if(is_first);
+        poll_fn(|cx| inbox.poll_take(&mut mail, cx)).await;
+        match mail.next() {
+            // Servers that do not know the method reject it in order, which is just as good.
+            Some((_, Event::Failed(status))) if status.code() != Code::Unimplemented => Err(status),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! The calls that a node makes to this client, on the stream that the client has opened.
+
+use std::fmt;
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use tokio_util::sync::CancellationToken;
+use tonic::Status;
+use tonic::body::Body;
+
+use crate::rpc::NodeId;
+use crate::util::{Mutex, RwLock};
+use crate::wire::{AttachReverse, Capacity, Frame, MessageSource, Queue, QueueBody};
+
+/// Serves the calls that nodes make to this client.
+pub(crate) trait ReverseServer: fmt::Debug + Send + Sync {
+    /// Serves the calls of `node`, whose `requests` are those of a node stream. `is_extended` says
+    /// whether the node supports the extensions of the protocol.
+    ///
+    /// # Errors
+    ///
+    /// If the node has too many such streams open.
+    fn open(
+        &self,
+        node: NodeId,
+        is_extended: bool,
+        requests: Body,
+    ) -> Result<ReverseSession, Status>;
+
+    /// Completes when all calls have been answered, once the server has been stopped.
+    fn ended(&self) -> BoxFuture<'static, ()>;
+}
+
+/// A session that serves one node's calls to this client.
+pub(crate) struct ReverseSession {
+    pub(crate) replies: Box<dyn MessageSource>,
+    /// Cancelling this makes the session reject new calls and end once it has answered the others.
+    pub(crate) drain: CancellationToken,
+    /// Cancelled when `replies` is dropped. Cancelling it aborts the session.
+    pub(crate) ended: CancellationToken,
+}
+
+/// What serves the calls of a manager's nodes, while there is something. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReverseService(Arc<RwLock<Option<Arc<dyn ReverseServer>>>>);
+
+impl ReverseService {
+    /// Serves the calls on new streams with `server` from now on.
+    pub(crate) fn begin(&self, server: Arc<dyn ReverseServer>) {
+        *self.0.write() = Some(server);
+    }
+
+    /// Refuses further calls, and lets go of what served them: its replicas may hold the nodes whose streams hold this.
+    /// Returns what served them, to wait for the calls that it still handles.
+    pub(crate) fn end(&self) -> Option<Arc<dyn ReverseServer>> {
+        let mut server = self.0.write();
+        server.take()
+    }
+
+    fn get(&self) -> Option<Arc<dyn ReverseServer>> {
+        let server = self.0.read();
+        server.clone()
+    }
+}
+
+/// The calls that a node makes on one stream.
+#[derive(Debug)]
+pub(super) struct ReverseCalls {
+    service: ReverseService,
+    node: NodeId,
+    is_extended: bool,
+    /// How many requests may wait until the server reads them.
+    capacity: Capacity,
+    state: Mutex<SessionState>,
+}
+
+#[derive(Debug)]
+enum SessionState {
+    /// The node has made no call yet.
+    Unopened(AttachReverse),
+    Open {
+        requests: Arc<Queue>,
+        drain: CancellationToken,
+        ended: CancellationToken,
+    },
+    Closed,
+}
+
+impl ReverseCalls {
+    /// The calls that `node` makes on a stream that sends the replies that it gets through `replies`.
+    pub(super) fn new(
+        service: ReverseService,
+        node: NodeId,
+        capacity: Capacity,
+        replies: AttachReverse,
+    ) -> Self {
+        Self {
+            service,
+            node,
+            is_extended: false,
+            capacity,
+            state: Mutex::new(SessionState::Unopened(replies)),
+        }
+    }
+
+    /// Rejects further calls, and waits until the replies to the others are sent. Cancellations still get through.
+    pub(super) async fn drain(&self) {
+        let ended = match &mut *self.state.lock() {
+            SessionState::Open { drain, ended, .. } => {
+                drain.cancel();
+                ended.clone()
+            }
+            state => {
+                *state = SessionState::Closed;
+                return;
+            }
+        };
+        ended.cancelled().await;
+    }
+
+    /// Notes whether the node supports the extensions of the protocol.
+    pub(super) fn agree(&mut self, is_extended: bool) {
+        self.is_extended = is_extended;
+    }
+
+    /// Takes a request of the node, encoded. The stream's other messages must not wait for its handler, so there is no
+    /// back-pressure.
+    ///
+    /// # Errors
+    ///
+    /// If nothing serves the call, or too many requests wait.
+    pub(super) fn take(&self, message: &[u8]) -> Result<(), Status> {
+        let Self { capacity, .. } = *self;
+        if self.queue()?.push(&Frame::received(message)) {
+            return Ok(());
+        }
+        let Capacity { messages, bytes } = capacity;
+        Err(Status::resource_exhausted(format!(
+            "the client has {messages} requests or {bytes} bytes waiting, which is its limit"
+        )))
+    }
+
+    /// Passes on an encoded cancellation. It bypasses the limit on requests, since its handler may be the one that
+    /// holds them up.
+    pub(super) fn cancel(&self, message: &[u8]) {
+        if let SessionState::Open { requests, .. } = &*self.state.lock() {
+            requests.push_control(&Frame::received(message));
+        }
+    }
+
+    /// Returns the session's request queue. The first call opens the session.
+    fn queue(&self) -> Result<Arc<Queue>, Status> {
+        let mut state = self.state.lock();
+        match &*state {
+            SessionState::Unopened(_) => {}
+            // A session that has ended no longer holds the queue.
+            SessionState::Open { requests, .. } if Arc::strong_count(requests) > 1 => {
+                return Ok(Arc::clone(requests));
+            }
+            _ => return Err(not_served()),
+        }
+        let server = self.service.get().ok_or_else(not_served)?;
+        let queue = Arc::new(Queue::new(self.capacity));
+        let body = Body::new(QueueBody::new(Arc::clone(&queue), queue.stream()));
+        let session = server.open(self.node, self.is_extended, body)?;
+        let open = SessionState::Open {
+            requests: Arc::clone(&queue),
+            drain: session.drain,
+            ended: session.ended,
+        };
+        if let SessionState::Unopened(attach) = std::mem::replace(&mut *state, open) {
+            // This fails only if the stream has just ended.
+            let _ = attach.send(session.replies);
+        }
+        Ok(queue)
+    }
+}
+
+/// The status of calls to a client that serves none.
+fn not_served() -> Status {
+    Status::unavailable("the client does not serve calls now")
+}
+
+impl Drop for ReverseCalls {
+    fn drop(&mut self) {
+        // The replies can no longer be delivered, so the handlers are cancelled.
+        if let SessionState::Open { ended, .. } = self.state.get_mut() {
+            ended.cancel();
+        }
+    }
+}

@@ -1,0 +1,359 @@
+//! Thrifty calls, which contact one quorum first, and the strategies that pick it.
+
+mod hedge;
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gorums_quorum::Quorums;
+use tonic::Code;
+
+use self::hedge::{Budget, Delay};
+use crate::rpc::NodeId;
+use crate::util::debug_is_text;
+
+/// A policy that sends a call to one quorum first, and to other nodes only when needed.
+///
+/// A thrifty call picks a quorum and sends the request to those nodes. If one of them fails, the
+/// call immediately contacts a replacement. With [`hedge_after`](Self::hedge_after), it also
+/// contacts a replacement for a slow node and uses whichever reply arrives first. This is known as
+/// hedging (Dean and Barroso 2013). If all contacted nodes have answered and the call is still
+/// undecided, it contacts all remaining nodes.
+///
+/// Otherwise, a thrifty call behaves like any other. Each node receives the request at most once,
+/// and a node that was not contacted counts as neither a reply nor a failure. Deadlines,
+/// interceptors and [`cancel_rest`](crate::CallOptions::cancel_rest) apply as usual. The method
+/// must be declared idempotent in its proto file; see
+/// [`CallOptions::with_thrifty`](crate::CallOptions::with_thrifty).
+///
+/// Reuse one `Thrifty` for many calls. All calls that use it or its clones share the hedging budget
+/// and the latency measurements.
+///
+/// ```no_run
+/// # use gorums_runtime::errors::QuorumCallError;
+/// # use gorums_runtime::calls::Idempotent;
+/// # use gorums_runtime::{AggregateCall, Configuration};
+/// use std::time::Duration;
+///
+/// use gorums_runtime::Thrifty;
+///
+/// # async fn example<M: Idempotent>(call: AggregateCall<M>, configuration: Configuration) -> Result<(), QuorumCallError> {
+/// let majority = configuration.majority();
+/// let thrifty = Thrifty::fastest(&majority).hedge_at_percentile(0.95, Duration::from_millis(20));
+/// let replies = call.with_thrifty(&thrifty).quorum_of(&majority).await?;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone)]
+pub struct Thrifty(Arc<Shared>);
+
+struct Shared {
+    system: Quorums<NodeId>,
+    strategy: Strategy,
+    delay: Option<Delay>,
+    /// The error codes that cause a node to be replaced, or `None` for all codes.
+    codes: Option<Box<[Code]>>,
+    budget: Budget,
+}
+
+impl Thrifty {
+    /// Picks the quorum of `system` whose nodes have the lowest [latency](crate::Node::latency).
+    ///
+    /// An unmeasured node is treated as fast, so that it gets measured. One call in 64 picks a
+    /// random quorum, so that previously slow nodes are measured again.
+    pub fn fastest(system: &Quorums<NodeId>) -> Self {
+        Self::with(system, Strategy::Fastest)
+    }
+
+    /// Picks a random quorum of `system` to spread the load.
+    pub fn uniform(system: &Quorums<NodeId>) -> Self {
+        Self::with(system, Strategy::Uniform)
+    }
+
+    /// Picks one of `quorums` with a probability proportional to its weight.
+    ///
+    /// Use this, for example, with an optimal strategy computed by `gorums-quorums`.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if `quorums` is empty, an entry is not a quorum of `system`, a weight is
+    /// negative or not finite, or all weights are 0.
+    pub fn distribution(
+        system: &Quorums<NodeId>,
+        quorums: impl IntoIterator<Item = (Vec<NodeId>, f64)>,
+    ) -> Result<Self, StrategyError> {
+        let strategy = Strategy::distribution(system, quorums)?;
+        Ok(Self::with(system, strategy))
+    }
+
+    fn with(system: &Quorums<NodeId>, strategy: Strategy) -> Self {
+        Self(Arc::new(Shared {
+            system: system.clone(),
+            strategy,
+            delay: None,
+            codes: None,
+            budget: Budget::new(Budget::DEFAULT_TOKENS_PER_CALL, Budget::DEFAULT_MAX_TOKENS),
+        }))
+    }
+
+    /// Contacts a replacement for any node that has not replied within `delay`.
+    ///
+    /// Like the other setters, this resets the budget, so configure the policy before its first
+    /// call.
+    pub fn hedge_after(self, delay: Duration) -> Self {
+        self.set(|shared| shared.delay = Some(Delay::fixed(delay)))
+    }
+
+    /// Contacts a replacement for any node that exceeds a percentile of its own recent latency.
+    ///
+    /// `share` is the percentile as a fraction, such as 0.95. It is computed over the node's
+    /// replies in the last 10 to 20 seconds. Until there are 100 samples, the delay is `fallback`.
+    ///
+    /// Choose `share` well below the fraction of replies that are fast. If 1 % of replies are slow,
+    /// 0.99 yields the latency of a slow reply. The delay is never less than the timer resolution
+    /// of one millisecond.
+    ///
+    /// # Panics
+    ///
+    /// Panics unless `0 < share < 1`.
+    pub fn hedge_at_percentile(self, share: f64, fallback: Duration) -> Self {
+        assert!(
+            share > 0.0 && share < 1.0,
+            "the percentile must be greater than 0 and less than 1, got {share}"
+        );
+        self.set(|shared| shared.delay = Some(Delay::percentile(share, fallback)))
+    }
+
+    /// Replaces a failed node only if its error has one of these codes. By default, any error
+    /// causes a replacement.
+    pub fn hedge_on(self, codes: impl IntoIterator<Item = Code>) -> Self {
+        let codes = codes.into_iter().collect();
+        self.set(|shared| shared.codes = Some(codes))
+    }
+
+    /// Limits the extra load from hedging with a token bucket.
+    ///
+    /// Each call adds `share` tokens, up to `max_tokens`. Replacing a slow node takes one token,
+    /// and is skipped if there is none. The defaults are 0.1 and 10.
+    ///
+    /// With the defaults, hedging adds at most one request per ten calls when all nodes are slow at
+    /// once, instead of one per call. This follows gRPC's retry throttling (gRFC A6). Replacing a
+    /// failed node does not take a token.
+    ///
+    /// # Panics
+    ///
+    /// Panics if `share` is negative or not finite.
+    pub fn hedge_budget(self, share: f64, max_tokens: u32) -> Self {
+        assert!(
+            share >= 0.0 && share.is_finite(),
+            "the tokens per call must be finite and not negative, got {share}"
+        );
+        self.set(|shared| shared.budget = Budget::new(share, max_tokens))
+    }
+
+    fn set(self, change: impl FnOnce(&mut Shared)) -> Self {
+        let mut shared = Shared {
+            system: self.0.system.clone(),
+            strategy: self.0.strategy.clone(),
+            delay: self.0.delay.as_ref().map(Delay::without_measurements),
+            codes: self.0.codes.clone(),
+            budget: self.0.budget.fresh(),
+        };
+        change(&mut shared);
+        Self(Arc::new(shared))
+    }
+
+    /// Returns the quorum system from which quorums are picked.
+    pub fn system(&self) -> &Quorums<NodeId> {
+        &self.0.system
+    }
+
+    /// Refills the budget for a new call and returns how that call selects its quorum.
+    pub(crate) fn pick(&self) -> Pick<'_> {
+        self.0.budget.refill();
+        self.0.strategy.pick()
+    }
+
+    /// Returns whether hedging is enabled.
+    pub(crate) fn hedges(&self) -> bool {
+        self.0.delay.is_some()
+    }
+
+    /// Returns the hedging delay for `node`, or `None` if hedging is disabled.
+    pub(crate) fn delay(&self, node: NodeId) -> Option<Duration> {
+        Some(self.0.delay.as_ref()?.of(node))
+    }
+
+    /// Records the latency of `node`, or a lower bound if the node has not replied yet.
+    pub(crate) fn measure(&self, node: NodeId, latency: Duration) {
+        if let Some(delay) = &self.0.delay {
+            delay.measure(node, latency);
+        }
+    }
+
+    /// Takes up to `requests` tokens and returns the number taken.
+    pub(crate) fn take_tokens(&self, requests: usize) -> usize {
+        self.0.budget.take(requests)
+    }
+
+    /// Returns whether a node that failed with `code` should be replaced.
+    pub(crate) fn replaces_after(&self, code: Code) -> bool {
+        let codes = self.0.codes.as_deref();
+        codes.is_none_or(|codes| codes.contains(&code))
+    }
+}
+
+impl fmt::Debug for Thrifty {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Thrifty")
+            .field("system", &self.0.system)
+            .field("strategy", &self.0.strategy)
+            .field("delay", &self.0.delay)
+            .finish_non_exhaustive()
+    }
+}
+
+/// A policy for selecting quorums.
+#[derive(Clone, Debug)]
+enum Strategy {
+    Fastest,
+    Uniform,
+    Distribution(Arc<Distribution>),
+}
+
+#[derive(Debug)]
+struct Distribution {
+    /// The quorums with their cumulative weights.
+    quorums: Vec<(Vec<NodeId>, f64)>,
+    total: f64,
+}
+
+/// The quorum selection for one call.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Pick<'a> {
+    Fastest,
+    Any,
+    These(&'a [NodeId]),
+}
+
+/// An error returned by [`Thrifty::distribution`].
+#[derive(Clone, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum StrategyError {
+    /// The nodes are not a quorum of the system.
+    #[error("{{{}}} is not a quorum of {system}", listed(nodes))]
+    NoQuorum {
+        /// The nodes.
+        nodes: Vec<NodeId>,
+        /// The system, as text.
+        system: String,
+    },
+    /// A weight is negative or not finite.
+    #[error("invalid quorum weight {weight}: it must be finite and not negative")]
+    Weight {
+        /// The weight.
+        weight: f64,
+    },
+    /// No quorum has a positive weight.
+    #[error("a strategy needs a quorum with a weight above 0")]
+    Empty,
+}
+
+debug_is_text!(StrategyError);
+
+fn listed(nodes: &[NodeId]) -> String {
+    let nodes: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
+    nodes.join(", ")
+}
+
+impl Strategy {
+    fn distribution(
+        system: &Quorums<NodeId>,
+        quorums: impl IntoIterator<Item = (Vec<NodeId>, f64)>,
+    ) -> Result<Self, StrategyError> {
+        let (mut sums, mut total) = (Vec::new(), 0.0);
+        for (nodes, weight) in quorums {
+            if !system.is_quorum_of(&nodes) {
+                let system = system.to_string();
+                return Err(StrategyError::NoQuorum { nodes, system });
+            }
+            if !(weight >= 0.0 && weight.is_finite()) {
+                return Err(StrategyError::Weight { weight });
+            }
+            total += weight;
+            sums.push((nodes, total));
+        }
+        if !(total > 0.0 && total.is_finite()) {
+            return Err(StrategyError::Empty);
+        }
+        let quorums = sums;
+        Ok(Self::Distribution(Arc::new(Distribution {
+            quorums,
+            total,
+        })))
+    }
+
+    fn pick(&self) -> Pick<'_> {
+        match self {
+            Self::Fastest if fastrand::u8(..64) == 0 => Pick::Any,
+            Self::Fastest => Pick::Fastest,
+            Self::Uniform => Pick::Any,
+            Self::Distribution(distribution) => {
+                Pick::These(distribution.at(fastrand::f64() * distribution.total))
+            }
+        }
+    }
+}
+
+impl Distribution {
+    /// Returns the quorum at `point`, which lies between 0 and the total weight.
+    fn at(&self, point: f64) -> &[NodeId] {
+        let index = self.quorums.partition_point(|(_, sum)| *sum <= point);
+        let quorum = self.quorums.get(index).or(self.quorums.last());
+        quorum.map_or(&[], |(nodes, _)| nodes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ids(ids: &[u32]) -> Vec<NodeId> {
+        ids.iter().copied().map(NodeId::new).collect()
+    }
+
+    #[test]
+    fn quorums_are_picked_by_their_weights() -> Result<(), StrategyError> {
+        let system = Quorums::majority(ids(&[1, 2, 3]));
+        let quorums = [
+            (ids(&[1, 2]), 1.0),
+            (ids(&[2, 3]), 0.0),
+            (ids(&[1, 3]), 3.0),
+        ];
+        let Strategy::Distribution(distribution) = Strategy::distribution(&system, quorums)? else {
+            panic!("it is a distribution");
+        };
+        let picked = [0.0, 0.99, 1.0, 2.5, 3.99, 4.0].map(|point| distribution.at(point));
+        let (first, last) = (&ids(&[1, 2])[..], &ids(&[1, 3])[..]);
+        assert_eq!(picked, [first, first, last, last, last, last]);
+        Ok(())
+    }
+
+    #[test]
+    fn invalid_distributions_are_rejected() {
+        let system = Quorums::majority(ids(&[1, 2, 3]));
+        let error = |quorums: &[(Vec<NodeId>, f64)]| {
+            let strategy = Strategy::distribution(&system, quorums.to_vec());
+            strategy.err().map(|error| error.to_string())
+        };
+        let text = "{1, 9} is not a quorum of choose(2, [1, 2, 3])";
+        assert_eq!(error(&[(ids(&[1, 9]), 1.0)]).as_deref(), Some(text));
+        let quorum = ids(&[1, 2]);
+        for weight in [-1.0, f64::NAN, f64::INFINITY] {
+            assert!(error(&[(quorum.clone(), weight)]).is_some_and(|text| text.contains("weight")));
+        }
+        assert!(error(&[]).is_some() && error(&[(quorum.clone(), 0.0)]).is_some());
+        assert!(error(&[(quorum.clone(), f64::MAX), (quorum, f64::MAX)]).is_some());
+    }
+}

@@ -1,0 +1,29 @@
+//! What only generated code and messages of the compiler name. It changes with the generator; do not use it by hand.
+
+use std::future::Ready;
+
+pub use futures::Stream;
+pub use tonic_prost::ProstCodec;
+
+pub use crate::client::call::{
+    Caller, Correct, CorrectableCall, MulticastCall, NodeCaller, Started,
+};
+pub use crate::server::service::{Handlers, Serve};
+
+/// The body of a function that a mock does not implement.
+///
+/// # Panics
+///
+/// Always, with the name of the function.
+pub fn not_mocked<T>(function: &str) -> T {
+    panic!("the mock does not implement `{function}`")
+}
+
+/// The body of a function that a mock does not implement, if it returns a future.
+///
+/// # Panics
+///
+/// Always, with the name of the function.
+pub fn not_mocked_future<T>(function: &str) -> Ready<T> {
+    not_mocked(function)
+}

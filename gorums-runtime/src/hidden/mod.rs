@@ -1,0 +1,11 @@
+//! Public items that the documentation hides. They may import every layer.
+
+#[cfg(feature = "_bench")]
+#[doc(hidden)]
+pub mod bench;
+#[doc(hidden)]
+pub mod codegen;
+pub(crate) mod compat;
+#[cfg(feature = "_fuzz")]
+#[doc(hidden)]
+pub mod fuzz;

@@ -1,0 +1,114 @@
+//! Opens a byte stream to a node, with the built-in connector or the user's.
+
+use std::io;
+use std::net::SocketAddr;
+#[cfg(unix)]
+use std::path::Path;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use tokio::net::TcpStream;
+#[cfg(unix)]
+use tokio::net::UnixStream;
+
+use crate::net::io::{BoxedConnection, Connection, Wrapped, Wrapper};
+use crate::util::{Panicked, debug_fields, guard, guarded};
+
+type Dial = dyn Fn(SocketAddr) -> BoxFuture<'static, io::Result<BoxedConnection>> + Send + Sync;
+
+/// Makes connections, over TCP or with a function of the user.
+#[derive(Clone)]
+pub(crate) struct Connector(Arc<Dial>);
+
+impl Connector {
+    pub(crate) fn tcp() -> Self {
+        Self(Arc::new(|address| {
+            async move {
+                let stream = TcpStream::connect(address).await?;
+                // Nagle's algorithm would delay small messages by a round trip.
+                stream.set_nodelay(true)?;
+                Ok(Box::pin(stream) as _)
+            }
+            .boxed()
+        }))
+    }
+
+    /// Connects to the Unix socket at `path`.
+    #[cfg(unix)]
+    pub(super) fn unix(path: Arc<Path>) -> Self {
+        Self(Arc::new(move |_| {
+            let path = Arc::clone(&path);
+            async move { Ok(Box::pin(UnixStream::connect(path).await?) as _) }.boxed()
+        }))
+    }
+
+    /// Makes no connections, for the reason given.
+    pub(crate) fn none(reason: &'static str) -> Self {
+        let refused = move || io::Error::new(io::ErrorKind::Unsupported, reason);
+        Self(Arc::new(move |_| {
+            std::future::ready(Err(refused())).boxed()
+        }))
+    }
+
+    /// Makes connections with `dial`. A panic of `dial` is a failed attempt, and a panic of its connection a lost
+    /// connection.
+    pub(crate) fn new<F, Fut, C>(dial: F) -> Self
+    where
+        F: Fn(SocketAddr) -> Fut + Send + Sync + 'static,
+        Fut: Future<Output = io::Result<C>> + Send + 'static,
+        C: Connection,
+    {
+        let dial = Arc::new(dial);
+        Self(Arc::new(move |address| {
+            let dial = Arc::clone(&dial);
+            let connecting = guarded(async move { dial(address).await });
+            async move {
+                let connection = connecting.await.unwrap_or_else(|Panicked(message)| {
+                    let error = format!("the connector panicked for {address}: {message}");
+                    Err(io::Error::other(error))
+                });
+                Ok(Box::pin(Wrapped(Guarded(Some(connection?)))) as _)
+            }
+            .boxed()
+        }))
+    }
+
+    pub(crate) fn connect(
+        &self,
+        address: SocketAddr,
+    ) -> BoxFuture<'static, io::Result<BoxedConnection>> {
+        (self.0)(address)
+    }
+}
+
+debug_fields!(Connector, |_| {});
+
+/// A connection whose panics become its errors. HTTP/2 writes to it under locks, so an uncaught panic would fail all
+/// calls. `None` once it has panicked.
+pub(crate) struct Guarded<C>(pub(crate) Option<C>);
+
+impl<C: Connection> Wrapper for Guarded<C> {
+    fn poll<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
+    ) -> Poll<io::Result<T>> {
+        let Some(connection) = &mut self.0 else {
+            let error = "the connection has already panicked";
+            return Poll::Ready(Err(io::Error::other(error)));
+        };
+        guard(|| operation(Pin::new(connection), cx)).unwrap_or_else(|panicked| {
+            self.0 = None;
+            let error = format!("the connection panicked: {}", panicked.0);
+            Poll::Ready(Err(io::Error::other(error)))
+        })
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        let connection = self.0.as_ref();
+        connection.is_some_and(|connection| guard(|| connection.is_write_vectored()) == Ok(true))
+    }
+}

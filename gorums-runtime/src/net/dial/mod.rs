@@ -1,0 +1,16 @@
+//! Establishes connections: name resolution, Happy Eyeballs, the HTTP/2 preface and back-off.
+
+mod backoff;
+mod connector;
+mod happy_eyeballs;
+mod options;
+mod preface;
+mod reconnect;
+mod resolver;
+
+pub use backoff::Backoff;
+pub(crate) use connector::Connector;
+pub(crate) use options::{Adjustment, ConnectionOptions, KeepAlive};
+pub(crate) use preface::Begun;
+pub(crate) use reconnect::Attempts;
+pub(crate) use resolver::Resolver;

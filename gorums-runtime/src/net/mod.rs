@@ -1,0 +1,6 @@
+//! Connections: byte streams, TLS, dialing and HTTP/2 channels.
+
+pub(crate) mod channel;
+pub(crate) mod dial;
+pub(crate) mod io;
+pub(crate) mod tls;

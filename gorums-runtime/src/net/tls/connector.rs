@@ -1,0 +1,159 @@
+//! The client's end of a connection by TLS.
+
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use tokio::io::AsyncWrite;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+
+use super::certificate::PeerCertificate;
+use super::credentials::{Client, RotatingCredentials};
+use super::diagnostics;
+use super::error::TlsError;
+use super::verify::{Claimed, Proof};
+use crate::net::io::{BoxedConnection, Connection, Wrapped, Wrapper};
+use crate::rpc::{NodeAddress, ProvedIdentity};
+
+/// How the connections to nodes are encrypted, and how nodes prove who they are.
+#[derive(Clone, Debug)]
+pub(crate) struct Dialled {
+    pub(crate) credentials: RotatingCredentials,
+    pub(crate) proves: Proves,
+}
+
+/// What a node's certificate has to prove.
+#[derive(Clone, Debug)]
+pub(crate) enum Proves {
+    /// The host in its address.
+    Host,
+    /// That it is a member of a system.
+    Member(Proof),
+}
+
+impl Dialled {
+    /// Shakes hands with `node`, which `connection` leads to at `address`. Also returns the identity that it proved.
+    ///
+    /// # Errors
+    ///
+    /// [`TlsError`] if the handshake fails, or the node's certificate does not prove what it has to.
+    pub(crate) async fn shake_hands(
+        &self,
+        connection: BoxedConnection,
+        node: &NodeAddress,
+        address: SocketAddr,
+    ) -> io::Result<(BoxedConnection, ProvedIdentity)> {
+        let credentials = self.credentials.current();
+        let client = credentials.client().map_err(io::Error::other)?;
+        let (id, host) = (node.id, node.host());
+        let (config, name) = self.expected(client, host, address)?;
+        let connecting = TlsConnector::from(Arc::clone(config)).connect(name, connection);
+        let has_certificate = client.has_certificate;
+        let stream = match connecting.await {
+            Ok(stream) => stream,
+            Err(error) => return Err(explained(error, has_certificate, true)),
+        };
+        let connection = Encrypted {
+            stream,
+            has_certificate,
+        };
+        let certificate = connection.certificate();
+        let mut proved_id = None;
+        if let Proves::Member(proof) = &self.proves {
+            let wrong_node = |why| failed(TlsError::WrongNode { why });
+            let certificate = certificate
+                .as_ref()
+                .map_err(|error| wrong_node(error.to_string()))?;
+            proof
+                .check(certificate, Claimed { id, host })
+                .map_err(wrong_node)?;
+            proved_id = proof.proves(certificate, id).then_some(id);
+        }
+        // Unlike the key, the names survive a renewal of the certificate.
+        let names = certificate.ok().map(|certificate| certificate.to_string());
+        let proved = ProvedIdentity::new((proved_id, names));
+        Ok((Box::pin(Wrapped(connection)), proved))
+    }
+
+    /// What a connection needs, and the name of the node at its other end.
+    fn expected<'a>(
+        &self,
+        client: &'a Client,
+        host: &str,
+        address: SocketAddr,
+    ) -> io::Result<(&'a Arc<ClientConfig>, ServerName<'static>)> {
+        let named = ServerName::try_from(host.to_owned());
+        match (&self.proves, &client.server_name) {
+            // It only helps a server with several certificates to choose one.
+            (Proves::Member(_), _) => {
+                let name = named.unwrap_or_else(|_| ServerName::IpAddress(address.ip().into()));
+                Ok((&client.to_members, name))
+            }
+            (Proves::Host, Some(name)) => Ok((&client.to_hosts, name.clone())),
+            (Proves::Host, None) => match named {
+                Ok(name) => Ok((&client.to_hosts, name)),
+                Err(_) => Err(failed(TlsError::Handshake {
+                    why: format!(
+                        "no certificate can be for {host:?}, so the credentials need a server name"
+                    ),
+                })),
+            },
+        }
+    }
+}
+
+fn failed(error: TlsError) -> io::Error {
+    io::Error::new(io::ErrorKind::ConnectionRefused, error)
+}
+
+/// Returns an error of a connection with what it means, if TLS failed, or if the connection below failed in the
+/// handshake.
+fn explained(error: io::Error, has_certificate: bool, in_handshake: bool) -> io::Error {
+    match diagnostics::at_client(&error, has_certificate) {
+        Some(why) => failed(why),
+        None if in_handshake => {
+            let why = match error.kind() {
+                io::ErrorKind::UnexpectedEof => "the node closed the connection".to_owned(),
+                _ => error.to_string(),
+            };
+            failed(TlsError::Handshake { why })
+        }
+        None => error,
+    }
+}
+
+/// A connection by TLS whose errors say what they mean. Servers of TLS 1.3 refuse a client's certificate after the client's
+/// end of the handshake.
+struct Encrypted {
+    stream: TlsStream<BoxedConnection>,
+    has_certificate: bool,
+}
+
+impl Encrypted {
+    /// Parses the server's certificate.
+    fn certificate(&self) -> io::Result<PeerCertificate> {
+        let (_, session) = self.stream.get_ref();
+        let certificate = session.peer_certificates().and_then(<[_]>::first);
+        PeerCertificate::parse(certificate.map_or(&[], |it| it))
+    }
+}
+
+impl Wrapper for Encrypted {
+    fn poll<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
+    ) -> Poll<io::Result<T>> {
+        let outcome = operation(Pin::new(&mut self.stream), cx);
+        outcome.map_err(|error| explained(error, self.has_certificate, false))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+}

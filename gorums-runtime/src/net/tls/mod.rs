@@ -1,0 +1,43 @@
+//! TLS credentials, certificate verification and handshakes.
+//!
+//! Only [`TlsError`] is compiled without a TLS feature: a plaintext client can still dial a node that uses TLS.
+
+#[cfg(feature = "_tls-any")]
+mod acceptor;
+#[cfg(feature = "_tls-any")]
+mod builder;
+#[cfg(feature = "_tls-any")]
+mod certificate;
+#[cfg(feature = "_tls-any")]
+mod connector;
+#[cfg(feature = "_tls-any")]
+mod credentials;
+#[cfg(feature = "_tls-any")]
+mod credentials_error;
+#[cfg(feature = "_tls-any")]
+mod date;
+#[cfg(feature = "_tls-any")]
+mod diagnostics;
+mod error;
+#[cfg(feature = "_tls-any")]
+mod pem;
+#[cfg(feature = "_tls-any")]
+mod verify;
+#[cfg(feature = "_tls-any")]
+mod x509;
+
+#[cfg(feature = "_tls-any")]
+pub(crate) use acceptor::{Accepted, PeerCertificates};
+#[cfg(feature = "_tls-any")]
+pub use builder::CredentialsBuilder;
+#[cfg(feature = "_tls-any")]
+pub use certificate::PeerCertificate;
+#[cfg(feature = "_tls-any")]
+pub(crate) use connector::{Dialled, Proves};
+#[cfg(feature = "_tls-any")]
+pub use credentials::{Credentials, RotatingCredentials};
+#[cfg(feature = "_tls-any")]
+pub use credentials_error::CredentialsError;
+pub use error::TlsError;
+#[cfg(feature = "_tls-any")]
+pub(crate) use verify::{Claimed, Proof};

@@ -1,0 +1,91 @@
+//! Reads PEM as editors, shells and environment variables leave it.
+//!
+//! Any input may contain a private key, so errors quote nothing but a section's label. The errors of rustls quote whole
+//! lines and are never passed on.
+
+use rustls::pki_types::pem::{self, PemObject};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
+use super::credentials_error::BoxError;
+
+const BEGIN: &str = "-----BEGIN ";
+const END: &str = "-----END ";
+const DASHES: &str = "-----";
+
+/// Longer than any standard label, and shorter than any encoded key.
+const MAX_LABEL_BYTES: usize = 40;
+
+/// Reads the certificates in `pem`, of which there is at least one.
+pub(super) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, BoxError> {
+    let mut certificates = Vec::new();
+    for section in sections(&normalize(pem)?) {
+        let section = section?;
+        let label = section.label;
+        if label == "CERTIFICATE" {
+            certificates.push(section.decode()?);
+        } else if label.ends_with(" CERTIFICATE") {
+            let why = format!("it has a section {label}; convert it by `openssl x509 -in FILE`");
+            return Err(why.into());
+        }
+    }
+    if certificates.is_empty() {
+        return Err("it has no section CERTIFICATE".into());
+    }
+    Ok(certificates)
+}
+
+/// Reads the first private key in `pem`.
+pub(super) fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, BoxError> {
+    let text = normalize(pem)?;
+    if text.contains("ENCRYPTED") {
+        return Err("it is encrypted; decrypt it by `openssl pkey -in FILE`".into());
+    }
+    for section in sections(&text) {
+        let section = section?;
+        if section.label.ends_with("PRIVATE KEY") {
+            return section.decode();
+        }
+    }
+    Err("it has no section PRIVATE KEY".into())
+}
+
+/// Removes byte-order marks, and line breaks that are escaped as in JSON.
+fn normalize(pem: &[u8]) -> Result<String, BoxError> {
+    if pem.starts_with(&[0xff, 0xfe]) || pem.starts_with(&[0xfe, 0xff]) {
+        return Err("it is in UTF-16; save it as UTF-8".into());
+    }
+    let text = String::from_utf8_lossy(pem).replace('\u{feff}', "");
+    Ok(text.replace(r"\r", "").replace(r"\n", ""))
+}
+
+/// Finds sections by their markers alone. rustls silently skips a section that does not start a line.
+fn sections(text: &str) -> impl Iterator<Item = Result<Section<'_>, BoxError>> {
+    text.split(BEGIN)
+        .skip(1)
+        .map(|section| match section.split_once(DASHES) {
+            Some((label, rest)) if label.len() <= MAX_LABEL_BYTES => Ok(Section { label, rest }),
+            _ => Err("a BEGIN line does not end with five dashes".into()),
+        })
+}
+
+struct Section<'a> {
+    label: &'a str,
+    /// The text between this section's BEGIN marker and the next one.
+    rest: &'a str,
+}
+
+impl Section<'_> {
+    fn decode<T: PemObject>(&self) -> Result<T, BoxError> {
+        let Self { label, rest } = self;
+        let end = format!("{END}{label}{DASHES}");
+        let Some((body, _)) = rest.split_once(&end) else {
+            return Err("a section has no matching END line".into());
+        };
+        let base64: String = body.split_whitespace().collect();
+        let canonical = format!("{BEGIN}{label}{DASHES}\n{base64}\n{end}\n");
+        T::from_pem_slice(canonical.as_bytes()).map_err(|error| match error {
+            pem::Error::NoItemsFound => format!("the format {label} is not supported").into(),
+            _ => format!("the section {label} is not valid Base64").into(),
+        })
+    }
+}

@@ -1,0 +1,322 @@
+//! The counters and histograms of clients and servers, by method and status code.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tonic::Code;
+
+use super::descriptors::{
+    ADDRESS, CLIENT_ACTIVE, CLIENT_CALLS, CODE, ERROR, METHOD, NODE, NODE_DROPPED, NODE_ERRORS,
+    NODE_REPLIES, OUTCOME, PORT, SERVER_CALLS, SERVER_WAITING, SERVER_WAITS, SYSTEM,
+};
+use super::histogram::Histogram;
+use super::snapshot::{Labels, Samples};
+use super::thread_number::{self, THREAD_SHARDS};
+use crate::rpc::{NodeAddress, code_name, is_error_of_server, is_failure};
+use crate::util::Mutex;
+
+/// An upper bound on the number of distinct call outcomes.
+const MAX_OUTCOMES: usize = 16;
+
+/// Metrics for outgoing calls.
+#[derive(Debug, Default)]
+pub(super) struct ClientMetrics {
+    methods: MethodTable<ClientMethodMetrics>,
+    /// One series for all clients that servers call back. Each connection has its own id, so
+    /// separate series would be unbounded.
+    pub(super) clients: Arc<NodeMetrics>,
+}
+
+/// Metrics for outgoing calls to one method.
+#[derive(Debug, Default)]
+struct ClientMethodMetrics {
+    /// One shard per thread, to avoid contention; the remaining threads share the last one. An
+    /// in-flight call holds a reference to the shard of the thread that started it, so the
+    /// reference counts give the number of active calls.
+    calls: [OnceLock<Arc<CallMetrics>>; THREAD_SHARDS + 1],
+}
+
+/// Call durations of one method, by outcome.
+#[derive(Debug, Default)]
+#[repr(align(64))]
+struct CallMetrics([OnceLock<Box<OutcomeMetrics>>; MAX_OUTCOMES]);
+
+#[derive(Debug)]
+struct OutcomeMetrics {
+    name: &'static str,
+    durations: Histogram,
+}
+
+/// A call in flight.
+#[derive(Debug)]
+pub(super) struct ActiveCall(Arc<CallMetrics>);
+
+impl ClientMetrics {
+    /// Records the start of a call to `method`.
+    #[inline]
+    pub(super) fn begin(&self, method: &'static str) -> ActiveCall {
+        let shard = thread_number::current_shard().unwrap_or(THREAD_SHARDS);
+        self.methods.with(method, |it| {
+            ActiveCall(Arc::clone(it.calls[shard].get_or_init(Arc::default)))
+        })
+    }
+
+    pub(super) fn sample(&self, samples: &mut Samples) {
+        for (method, series) in self.methods.all() {
+            let calls = || series.calls.iter().filter_map(OnceLock::get);
+            let active = calls().map(|it| Arc::strong_count(it) - 1).sum();
+            let labels = vec![(METHOD, method.to_owned())];
+            samples.gauge(&CLIENT_ACTIVE, labels, active);
+            for outcome in calls().flat_map(|it| &it.0).filter_map(OnceLock::get) {
+                let mut labels = vec![
+                    (SYSTEM, "grpc".to_owned()),
+                    (METHOD, method.to_owned()),
+                    (OUTCOME, outcome.name.to_owned()),
+                ];
+                if is_failure(outcome.name) {
+                    labels.push((ERROR, outcome.name.to_owned()));
+                }
+                samples.histogram(&CLIENT_CALLS, labels, outcome.durations.read());
+            }
+        }
+        self.clients.sample(None, samples);
+    }
+}
+
+impl ActiveCall {
+    /// Records the outcome and duration of the call.
+    #[inline]
+    pub(super) fn end(self, outcome: usize, name: &'static str, duration: Duration) {
+        let new = || {
+            Box::new(OutcomeMetrics {
+                name,
+                durations: Histogram::default(),
+            })
+        };
+        if let Some(series) = self.0.0.get(outcome) {
+            series.get_or_init(new).durations.record(duration);
+        }
+    }
+}
+
+/// Metrics for calls to one node.
+#[derive(Debug, Default)]
+pub(super) struct NodeMetrics {
+    pub(super) replies: Histogram,
+    pub(super) errors: ByCode<AtomicU64>,
+    pub(super) dropped: AtomicU64,
+}
+
+impl NodeMetrics {
+    /// Adds the node's samples. `None` stands for all clients that servers call back.
+    pub(super) fn sample(&self, node: Option<&NodeAddress>, samples: &mut Samples) {
+        let replies = self.replies.read();
+        if replies.count() > 0 {
+            samples.histogram(&NODE_REPLIES, node_labels(node), replies);
+        }
+        for (code, count) in self.errors.iter() {
+            let count = count.load(Ordering::Relaxed);
+            if count > 0 && code != Code::Ok {
+                let mut labels = node_labels(node);
+                labels.push((CODE, code_name(code).to_owned()));
+                samples.counter(&NODE_ERRORS, labels, count);
+            }
+        }
+        let dropped = self.dropped.load(Ordering::Relaxed);
+        if node.is_some() || dropped > 0 {
+            samples.counter(&NODE_DROPPED, node_labels(node), dropped);
+        }
+    }
+}
+
+/// Returns the labels of a node. `None` stands for all clients that servers call back.
+pub(super) fn node_labels(node: Option<&NodeAddress>) -> Labels {
+    let Some(node) = node else {
+        return vec![(NODE, "clients".to_owned())];
+    };
+    let mut labels = vec![
+        (NODE, node.id.get().to_string()),
+        (ADDRESS, node.host().to_owned()),
+    ];
+    labels.extend(node.address.port().map(|port| (PORT, port.to_string())));
+    labels
+}
+
+/// The label for all unknown methods. Clients choose those names, so using them as labels would
+/// allow unbounded cardinality.
+pub(super) const UNKNOWN_METHOD: &str = "_OTHER";
+
+/// Metrics for incoming calls.
+#[derive(Debug, Default)]
+pub(super) struct ServerMetrics {
+    methods: MethodTable<ServerMethodMetrics>,
+    pub(super) waiting: AtomicUsize,
+}
+
+/// Metrics for incoming calls to one method.
+#[derive(Debug, Default)]
+pub(crate) struct ServerMethodMetrics {
+    /// Handler durations by status code, allocated on first use.
+    durations: ByCode<OnceLock<Box<Histogram>>>,
+    pub(super) waits: Histogram,
+}
+
+impl ServerMetrics {
+    pub(super) fn method(&self, name: &'static str) -> Arc<ServerMethodMetrics> {
+        self.methods.with(name, Arc::clone)
+    }
+
+    pub(super) fn sample(&self, samples: &mut Samples) {
+        let methods = self.methods.all();
+        if !methods.is_empty() {
+            let waiting = self.waiting.load(Ordering::Relaxed);
+            samples.gauge(&SERVER_WAITING, Vec::new(), waiting);
+        }
+        for (method, series) in methods {
+            series.sample(method, samples);
+        }
+    }
+}
+
+impl ServerMethodMetrics {
+    /// Records the status code and duration of a finished handler.
+    #[inline]
+    pub(super) fn record(&self, code: Code, duration: Duration) {
+        let durations = self.durations.of(code);
+        durations.get_or_init(Box::default).record(duration);
+    }
+
+    /// Counts a call that was rejected before it reached a handler.
+    pub(super) fn refuse(&self, code: Code) {
+        self.record(code, Duration::ZERO);
+    }
+
+    fn sample(&self, method: &str, samples: &mut Samples) {
+        let labels = || vec![(METHOD, method.to_owned())];
+        let waits = self.waits.read();
+        if waits.count() > 0 {
+            samples.histogram(&SERVER_WAITS, labels(), waits);
+        }
+        for (code, durations) in self.durations.iter() {
+            if let Some(durations) = durations.get() {
+                let name = code_name(code);
+                let mut labels = vec![
+                    (SYSTEM, "grpc".to_owned()),
+                    (METHOD, method.to_owned()),
+                    (CODE, name.to_owned()),
+                ];
+                if is_error_of_server(code) {
+                    labels.push((ERROR, name.to_owned()));
+                }
+                samples.histogram(&SERVER_CALLS, labels, durations.read());
+            }
+        }
+    }
+}
+
+/// The size of the lookup cache. Must be a power of two.
+const CACHE_SLOTS: usize = 128;
+
+/// The number of slots to probe before falling back to the locked map.
+const MAX_PROBES: usize = 8;
+
+/// A map keyed by static method names.
+///
+/// Most lookups hit a lock-free cache keyed by the address of the name. The compiler may emit
+/// several copies of a name, so one method may occupy several slots.
+#[derive(Debug)]
+struct MethodTable<T> {
+    slots: [OnceLock<(&'static str, Arc<T>)>; CACHE_SLOTS],
+    all: Mutex<BTreeMap<&'static str, Arc<T>>>,
+}
+
+impl<T> Default for MethodTable<T> {
+    fn default() -> Self {
+        Self {
+            slots: [const { OnceLock::new() }; CACHE_SLOTS],
+            all: Mutex::default(),
+        }
+    }
+}
+
+impl<T: Default> MethodTable<T> {
+    /// Calls `f` with the entry for `name`, creating the entry if needed.
+    #[inline]
+    fn with<R>(&self, name: &'static str, f: impl FnOnce(&Arc<T>) -> R) -> R {
+        // The upper bits of the product depend on all bits of the address.
+        let hash = (name.as_ptr().addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let first = (hash >> (u64::BITS - CACHE_SLOTS.ilog2())) as usize;
+        for probe in 0..MAX_PROBES {
+            let slot = &self.slots[(first + probe) % CACHE_SLOTS];
+            let (key, value) = slot.get_or_init(|| (name, self.get_or_insert(name)));
+            if std::ptr::eq(*key, name) {
+                return f(value);
+            }
+        }
+        f(&self.get_or_insert(name))
+    }
+
+    #[cold]
+    fn get_or_insert(&self, name: &'static str) -> Arc<T> {
+        Arc::clone(self.all.lock().entry(name).or_default())
+    }
+}
+
+impl<T> MethodTable<T> {
+    /// Returns all entries, sorted by method name.
+    fn all(&self) -> BTreeMap<&'static str, Arc<T>> {
+        self.all.lock().clone()
+    }
+}
+
+/// The number of gRPC status codes.
+const CODE_COUNT: usize = 17;
+
+/// One value for each status code.
+#[derive(Debug, Default)]
+pub(super) struct ByCode<T>([T; CODE_COUNT]);
+
+impl<T> ByCode<T> {
+    pub(super) fn of(&self, code: Code) -> &T {
+        // Every code is below `CODE_COUNT`; the modulo only rules out a panic.
+        &self.0[code as usize % CODE_COUNT]
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (Code, &T)> {
+        let codes = (0..).map(Code::from_i32);
+        codes.zip(&self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_names_at_different_addresses_share_an_entry() {
+        let table = MethodTable::<AtomicUsize>::default();
+        let names = (0..400).map(|number| format!("p.S/M{}", number % 200));
+        let names: Vec<&'static str> = names.map(|name| &*name.leak()).collect();
+        for name in names.iter().chain(&names) {
+            table.with(name, |count| count.fetch_add(1, Ordering::Relaxed));
+        }
+        let all = table.all();
+        assert_eq!(all.len(), 200);
+        assert!(all.values().all(|count| count.load(Ordering::Relaxed) == 4));
+    }
+
+    #[test]
+    fn each_code_has_its_own_slot() {
+        let codes: Vec<Code> = ByCode::<()>::default()
+            .iter()
+            .map(|(code, ())| code)
+            .collect();
+        assert_eq!(codes.len(), CODE_COUNT);
+        for (number, code) in codes.into_iter().enumerate() {
+            assert_eq!(code as usize, number);
+            assert_eq!(code_name(code) == "UNKNOWN", number == 2);
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! Point-in-time snapshots of the metrics.
+
+use std::collections::BTreeMap;
+
+use super::descriptors::Description;
+
+/// A metric and its samples at the time of a snapshot.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Family {
+    /// The name, unit and type of the metric.
+    pub description: &'static Description,
+    /// One sample for each distinct label set, sorted by labels.
+    pub samples: Vec<Sample>,
+}
+
+/// The value of a metric for one label set.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Sample {
+    /// The label names, such as `rpc.method`, and their values.
+    pub labels: Labels,
+    /// The value.
+    pub value: Value,
+}
+
+/// The labels of a sample.
+pub type Labels = Vec<(&'static str, String)>;
+
+/// The value of a sample.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum Value {
+    /// A cumulative count of events.
+    Counter(u64),
+    /// A current value that can go up and down.
+    Gauge(u64),
+    /// A distribution of durations.
+    Histogram(Buckets),
+}
+
+/// The value of a histogram.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Buckets {
+    /// The upper bound in seconds and the count of each bucket. Counts are not cumulative. The last
+    /// bound is infinite.
+    pub counts: Vec<(f64, u64)>,
+    /// The sum of all durations, in seconds.
+    pub sum: f64,
+}
+
+impl Buckets {
+    /// Returns the total number of recorded durations.
+    pub fn count(&self) -> u64 {
+        self.counts.iter().map(|(_, count)| count).sum()
+    }
+
+    fn add(&mut self, other: &Self) {
+        self.sum += other.sum;
+        for ((_, count), (_, more)) in self.counts.iter_mut().zip(&other.counts) {
+            *count += more;
+        }
+    }
+}
+
+impl Value {
+    /// Merges a value that has the same labels, for example from another manager with the same
+    /// node.
+    fn add(&mut self, other: &Self) {
+        match (self, other) {
+            (Self::Counter(sum), Self::Counter(more)) | (Self::Gauge(sum), Self::Gauge(more)) => {
+                *sum = sum.saturating_add(*more);
+            }
+            (Self::Histogram(sum), Self::Histogram(more)) => sum.add(more),
+            // All values of a metric have the same kind.
+            _ => {}
+        }
+    }
+}
+
+/// A snapshot under construction.
+#[derive(Debug, Default)]
+pub(crate) struct Samples(BTreeMap<usize, BTreeMap<Labels, Value>>);
+
+impl Samples {
+    pub(crate) fn counter(&mut self, metric: &'static Description, labels: Labels, value: u64) {
+        self.add(metric, labels, Value::Counter(value));
+    }
+
+    pub(crate) fn gauge(&mut self, metric: &'static Description, labels: Labels, value: usize) {
+        self.add(metric, labels, Value::Gauge(value as u64));
+    }
+
+    pub(super) fn histogram(
+        &mut self,
+        metric: &'static Description,
+        labels: Labels,
+        value: Buckets,
+    ) {
+        self.add(metric, labels, Value::Histogram(value));
+    }
+
+    fn add(&mut self, metric: &'static Description, labels: Labels, value: Value) {
+        let family = self.0.entry(metric.position()).or_default();
+        match family.get_mut(&labels) {
+            Some(sum) => sum.add(&value),
+            None => drop(family.insert(labels, value)),
+        }
+    }
+
+    /// Groups the samples by metric, in declaration order. Metrics without samples are omitted.
+    pub(super) fn into_families(self) -> Vec<Family> {
+        let families = self.0.into_iter();
+        let families = families.filter_map(|(position, samples)| {
+            let samples = samples.into_iter();
+            Some(Family {
+                description: Description::all().get(position)?,
+                samples: samples
+                    .map(|(labels, value)| Sample { labels, value })
+                    .collect(),
+            })
+        });
+        families.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observe::metrics::descriptors::{NODE_CONNECTED, NODE_ERRORS};
+
+    #[test]
+    fn samples_with_equal_labels_are_summed() {
+        let mut samples = Samples::default();
+        let labels = |node: &str| vec![("gorums.node.id", node.to_owned())];
+        samples.counter(&NODE_ERRORS, labels("2"), 5);
+        samples.counter(&NODE_ERRORS, labels("1"), 1);
+        samples.counter(&NODE_ERRORS, labels("2"), 7);
+        samples.gauge(&NODE_CONNECTED, labels("1"), 1);
+        let families = samples.into_families();
+        let names = families.iter().map(|family| family.description.name);
+        assert_eq!(
+            names.collect::<Vec<_>>(),
+            ["gorums.client.node.errors", "gorums.client.node.connected"]
+        );
+        let errors = families[0].samples.iter();
+        let errors = errors.map(|sample| (&*sample.labels[0].1, sample.value.clone()));
+        assert_eq!(
+            errors.collect::<Vec<_>>(),
+            [("1", Value::Counter(1)), ("2", Value::Counter(12))]
+        );
+    }
+}

@@ -1,0 +1,231 @@
+//! The events of calls: replies and failures.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tonic::Status;
+use tracing::Level;
+
+use super::TARGET;
+use crate::rpc::{MethodDescriptor, NodeAddress, NodeId};
+
+/// Whether somebody sees the events of replies.
+pub(crate) fn shows_replies() -> bool {
+    tracing::enabled!(target: TARGET, Level::TRACE)
+}
+
+/// Emits the event that a node has replied after `duration`.
+#[inline]
+pub(crate) fn replied(
+    node: impl FnOnce() -> Arc<NodeAddress>,
+    duration: impl FnOnce() -> Duration,
+) {
+    if !shows_replies() {
+        return;
+    }
+    let node = node();
+    tracing::trace!(
+        target: TARGET,
+        {
+            gorums.node.id = node.id.get(),
+            server.address = node.host(),
+            server.port = node.address.port(),
+            duration_us = micros(duration()),
+        },
+        "reply"
+    );
+}
+
+/// Emits the event that a call failed on a node.
+pub(crate) fn failed(node: &NodeAddress, duration: Duration, status: &Status) {
+    tracing::debug!(
+        target: TARGET,
+        {
+            gorums.node.id = node.id.get(),
+            server.address = node.host(),
+            server.port = node.address.port(),
+            duration_us = micros(duration),
+            rpc.grpc.status_code = i32::from(status.code()),
+            error = status.message(),
+        },
+        "failure"
+    );
+}
+
+/// Emits the event that a handler of `method` keeps its turn on a stream of `peer` at `address`, while `waiting`
+/// requests wait behind it, and what to do.
+pub(crate) fn kept_turn(
+    method: &MethodDescriptor,
+    peer: Option<NodeId>,
+    address: Option<SocketAddr>,
+    waiting: usize,
+    hint: &str,
+) {
+    tracing::warn!(
+        target: TARGET,
+        {
+            rpc.method = method.full_name(),
+            gorums.peer.id = peer.map(NodeId::get),
+            client.address = address.map(|address| tracing::field::display(address.ip())),
+            client.port = address.map(|address| address.port()),
+            gorums.waiting = waiting,
+            hint,
+        },
+        "handler_keeps_turn"
+    );
+}
+
+/// Emits the event that a handler of `method` has blocked its thread for `duration`.
+#[cold]
+pub(crate) fn blocked(method: &MethodDescriptor, duration: Duration) {
+    tracing::warn!(
+        target: TARGET,
+        {
+            rpc.method = method.full_name(),
+            duration_us = micros(duration),
+            hint = "move long work to tokio::task::spawn_blocking, and wait only with .await",
+        },
+        "handler_blocks_thread"
+    );
+}
+
+/// Logs a panic in a handler of `method`.
+#[cold]
+pub(crate) fn handler_panicked(method: &MethodDescriptor, message: &str) {
+    tracing::error!(
+        target: TARGET,
+        { rpc.method = method.full_name(), error = message },
+        "handler_panicked"
+    );
+}
+
+/// Emits the event that a member of this process's system is connected.
+pub(crate) fn peer_connected(id: NodeId, address: &str) {
+    tracing::info!(
+        target: TARGET,
+        { gorums.node.id = id.get(), server.address = address },
+        "peer_connected"
+    );
+}
+
+/// Emits the event that the connection to a member of this process's system is lost.
+pub(crate) fn peer_lost(id: NodeId, address: &str, reason: &Status) {
+    tracing::info!(
+        target: TARGET,
+        {
+            gorums.node.id = id.get(),
+            server.address = address,
+            error = reason.message(),
+        },
+        "peer_lost"
+    );
+}
+
+/// Warns that a system stopped with unfinished requests to its peers.
+pub(crate) fn shutdown_incomplete(error: &str) {
+    tracing::warn!(target: TARGET, error, "shutdown_incomplete");
+}
+
+/// Warns that a node leads to the same server as another one. `error` names both.
+pub(crate) fn same_server(id: NodeId, error: &str) {
+    tracing::warn!(target: TARGET, { gorums.node.id = id.get(), error }, "nodes_share_server");
+}
+
+/// Emits the event that the id of the node at `address` follows from its name.
+pub(crate) fn unresolved(address: &str, why: &str) {
+    tracing::warn!(
+        target: TARGET,
+        { server.address = address, error = why },
+        "node_name_unresolved"
+    );
+}
+
+/// Emits the event that two processes claim to be the same node, both of which `why` names.
+pub(crate) fn claimed_again(id: Option<NodeId>, why: &str) {
+    tracing::warn!(
+        target: TARGET,
+        { gorums.node.id = id.map(NodeId::get), error = why },
+        "node_id_claimed_again"
+    );
+}
+
+/// Emits the event that the handshake with a client at `address` failed.
+pub(crate) fn handshake_failed(why: &str, address: Option<SocketAddr>) {
+    tracing::warn!(
+        target: TARGET,
+        {
+            client.address = address.map(|address| tracing::field::display(address.ip())),
+            client.port = address.map(|address| address.port()),
+            error = why,
+        },
+        "tls_handshake_failed"
+    );
+}
+
+/// Emits the event that a client at `address` claims to be a member, which its certificate does not prove.
+#[cfg(feature = "_tls-any")]
+pub(crate) fn claim_refused(claimed: NodeId, why: &str, address: Option<SocketAddr>) {
+    tracing::warn!(
+        target: TARGET,
+        {
+            gorums.peer.id = claimed.get(),
+            client.address = address.map(|address| tracing::field::display(address.ip())),
+            client.port = address.map(|address| address.port()),
+            error = why,
+        },
+        "node_id_refused"
+    );
+}
+
+/// Emits the event that a server failed `count` times to accept a connection.
+pub(crate) fn accept_failed(error: &dyn std::error::Error, count: u64) {
+    tracing::warn!(
+        target: TARGET,
+        {
+            error = %error,
+            count,
+            hint = "if file descriptors ran out, raise their limit or set Server::max_connections below it",
+        },
+        "accept_failed"
+    );
+}
+
+/// Emits the event that a server closed `count` connections beyond its `limit`.
+pub(crate) fn connection_limit_reached(limit: usize, count: u64) {
+    tracing::warn!(
+        target: TARGET,
+        { limit, count, hint = "raise Server::max_connections, or look for a client that leaks connections" },
+        "connection_limit_reached"
+    );
+}
+
+/// A rate limit for a warning that peers can trigger at will.
+#[derive(Debug, Default)]
+pub(crate) struct Throttle {
+    last_warning: Option<Instant>,
+    unreported: u64,
+}
+
+impl Throttle {
+    const INTERVAL: Duration = Duration::from_secs(60);
+
+    /// Records an occurrence. If a warning is due, returns the number of occurrences since the last one.
+    pub(crate) fn record(&mut self) -> Option<u64> {
+        self.unreported += 1;
+        if self
+            .last_warning
+            .is_some_and(|at| at.elapsed() < Self::INTERVAL)
+        {
+            return None;
+        }
+        self.last_warning = Some(Instant::now());
+        Some(std::mem::take(&mut self.unreported))
+    }
+}
+
+/// The time as events have it, as a number.
+pub(crate) fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
+}

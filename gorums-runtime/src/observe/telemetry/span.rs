@@ -1,0 +1,144 @@
+//! The spans of calls.
+
+use std::time::Duration;
+
+use tonic::Status;
+use tracing::Span;
+use tracing::field::Empty;
+
+use super::TARGET;
+use crate::rpc::{
+    CallOutcome, ConfigurationId, MethodDescriptor, NodeAddress, NodeId, code_name,
+    is_error_of_server, is_failure,
+};
+
+/// The span of one call. If it is dropped before the call ends, the call counts as cancelled.
+#[derive(Debug)]
+pub(crate) struct CallSpan(Span);
+
+/// Creates the span of a call of `$method`, with the fields of its kind of call.
+macro_rules! call_span {
+    ($name:expr, $method:ident, $timeout:ident, $($field:tt)*) => {
+        CallSpan(tracing::debug_span!(
+            target: TARGET,
+            $name,
+            otel.name = $method.full_name(),
+            otel.kind = "client",
+            rpc.system.name = "grpc",
+            rpc.system = "grpc",
+            rpc.service = $method.service(),
+            rpc.method = $method.full_name(),
+            gorums.deadline = $timeout.map(tracing::field::debug),
+            gorums.outcome = Empty,
+            otel.status_code = Empty,
+            "error.type" = Empty,
+            $($field)*
+        ))
+    };
+}
+
+/// Creates the spans of one kind of call to several nodes.
+macro_rules! span_of_nodes {
+    ($name:ident) => {
+        pub(crate) fn $name(
+            method: MethodDescriptor,
+            configuration: ConfigurationId,
+            nodes: usize,
+            timeout: Option<Duration>,
+        ) -> Self {
+            call_span!(
+                stringify!($name),
+                method,
+                timeout,
+                gorums.configuration.id = configuration.get(),
+                gorums.nodes = nodes,
+            )
+        }
+    };
+}
+
+/// Creates the spans of one kind of call to one node.
+macro_rules! span_of_node {
+    ($name:ident) => {
+        pub(crate) fn $name(
+            method: MethodDescriptor,
+            node: &NodeAddress,
+            timeout: Option<Duration>,
+        ) -> Self {
+            call_span!(
+                stringify!($name),
+                method,
+                timeout,
+                gorums.node.id = node.id.get(),
+                server.address = node.host(),
+                server.port = node.address.port(),
+            )
+        }
+    };
+}
+
+/// Creates the span of a handler of `method`, called by `peer` if that is a member of the server's system.
+#[inline]
+pub(crate) fn handler_span(method: &MethodDescriptor, peer: Option<NodeId>) -> Span {
+    tracing::debug_span!(
+        target: TARGET,
+        "handler",
+        otel.name = method.full_name(),
+        otel.kind = "server",
+        rpc.system.name = "grpc",
+        rpc.system = "grpc",
+        rpc.service = method.service(),
+        rpc.method = method.full_name(),
+        gorums.peer.id = peer.map(NodeId::get),
+        rpc.response.status_code = Empty,
+        otel.status_code = Empty,
+        "error.type" = Empty,
+    )
+}
+
+/// Records in the span of the handler that is being polled that it failed with `status`.
+#[cold]
+pub(crate) fn handler_failed(status: &Status) {
+    let (span, name) = (Span::current(), code_name(status.code()));
+    span.record("rpc.response.status_code", name);
+    if is_error_of_server(status.code()) {
+        fail(&span, name);
+    }
+}
+
+fn fail(span: &Span, error: &str) {
+    span.record("otel.status_code", "ERROR");
+    span.record("error.type", error);
+}
+
+impl CallSpan {
+    span_of_nodes!(quorum_call);
+    span_of_nodes!(responses);
+    span_of_nodes!(multicast);
+    span_of_node!(node_call);
+    span_of_node!(unicast);
+
+    /// Runs a step of the call inside its span.
+    pub(crate) fn in_scope<T>(&self, step: impl FnOnce() -> T) -> T {
+        self.0.in_scope(step)
+    }
+
+    /// Records how the call ended, unless it has ended before.
+    #[inline]
+    pub(crate) fn end(&mut self, outcome: CallOutcome) {
+        if self.0.is_none() {
+            return;
+        }
+        let span = std::mem::replace(&mut self.0, Span::none());
+        span.record("gorums.outcome", outcome.name());
+        if is_failure(outcome.name()) {
+            fail(&span, outcome.name());
+        }
+    }
+}
+
+impl Drop for CallSpan {
+    fn drop(&mut self) {
+        self.end(CallOutcome::Cancelled);
+    }
+}

@@ -1,0 +1,246 @@
+//! Node addresses.
+
+use std::net::{Ipv6Addr, SocketAddr};
+#[cfg(unix)]
+use std::path::Path;
+use std::sync::Arc;
+use std::{fmt, io};
+
+use super::id::NodeId;
+
+/// The address of a node: what to connect to.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Address {
+    /// An IP address and a port.
+    Socket(SocketAddr),
+    /// A name, which may stand for different IP addresses at different times.
+    Name {
+        /// `host:port`, in lower case but for the zone of an IPv6 address.
+        name: String,
+        port: u16,
+    },
+    /// The path of a Unix socket.
+    #[cfg(unix)]
+    Unix(Arc<Path>),
+}
+
+/// What the address of a Unix socket begins with.
+#[cfg(unix)]
+const UNIX: &str = "unix:";
+
+impl Address {
+    /// Parses `host:port`, or `unix:PATH`.
+    ///
+    /// # Errors
+    ///
+    /// If it is something else, with what is wrong with it.
+    pub(crate) fn parse(text: &str) -> io::Result<Self> {
+        let text = Self::trim(text);
+        #[cfg(unix)]
+        if let Some(path) = Self::unix_path(text)? {
+            if path.starts_with("//") {
+                return invalid("it has a scheme; write unix:PATH");
+            }
+            return Ok(Self::Unix(Path::new(path).into()));
+        }
+        let (host, port) = Self::split(text)?;
+        if port == 0 {
+            return invalid("port 0 is not a port to connect to");
+        }
+        if let Ok(socket) = text.parse() {
+            return Ok(Self::Socket(socket));
+        }
+        if host.is_empty() {
+            return invalid("it has no host");
+        }
+        if host.contains(':') && !host.starts_with('[') {
+            let is_ipv6 = |text: &str| {
+                let ip = text.split_once('%').map_or(text, |(ip, _zone)| ip);
+                ip.parse::<Ipv6Addr>().is_ok()
+            };
+            return invalid(if is_ipv6(host) || is_ipv6(text) {
+                "an IPv6 address needs brackets, as in [::1]:80"
+            } else {
+                "it has more than one colon"
+            });
+        }
+        // Zones are names of interfaces, whose case matters.
+        let zone = text.find('%').unwrap_or(text.len());
+        let name = text[..zone].to_ascii_lowercase() + &text[zone..];
+        Ok(Self::Name { name, port })
+    }
+
+    /// Removes surrounding whitespace and byte-order marks, which files and copied text often have.
+    pub(crate) fn trim(text: &str) -> &str {
+        text.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}')
+    }
+
+    /// Returns the path of `unix:PATH`, or `None` for another kind of address.
+    #[cfg(unix)]
+    pub(crate) fn unix_path(text: &str) -> io::Result<Option<&str>> {
+        match text.strip_prefix(UNIX) {
+            Some("") => invalid("it has no path"),
+            path => Ok(path),
+        }
+    }
+
+    /// Splits `host:port`, with the checks that apply to both listening and connecting.
+    pub(crate) fn split(text: &str) -> io::Result<(&str, u16)> {
+        let is_separator = |c: char| c.is_whitespace() || ",;|".contains(c);
+        let items = text.split(is_separator).filter(|item| item.contains(':'));
+        if items.count() > 1 {
+            return invalid("it is a list of addresses, which must be given one by one");
+        }
+        if let Some((id, _)) = text.split_once('=')
+            && id.trim().parse::<u64>().is_ok()
+        {
+            return invalid("it starts with a node id and `=`, which are not part of an address");
+        }
+        if text.contains("://") {
+            return invalid("it has a scheme, which addresses do not have here");
+        }
+        let Some((host, port)) = text.rsplit_once(':').filter(|_| !text.ends_with(']')) else {
+            return invalid("it has no port");
+        };
+        if port.contains(is_separator) || host.trim_matches(is_separator) != host {
+            return invalid("it has a stray space or list separator");
+        }
+        match port.parse() {
+            Ok(port) => Ok((host, port)),
+            Err(_) => invalid("its port is not a number from 1 to 65535"),
+        }
+    }
+
+    /// The port. A Unix socket has none.
+    pub(crate) fn port(&self) -> Option<u16> {
+        match self {
+            Self::Socket(socket) => Some(socket.port()),
+            Self::Name { port, .. } => Some(*port),
+            #[cfg(unix)]
+            Self::Unix(_) => None,
+        }
+    }
+}
+
+fn invalid<T>(why: &str) -> io::Result<T> {
+    Err(io::Error::new(io::ErrorKind::InvalidInput, why))
+}
+
+/// A node's id and addresses, as errors and events name them.
+#[derive(Clone, Debug)]
+pub(crate) struct NodeAddress {
+    pub(crate) id: NodeId,
+    /// The address as it was given to the manager, such as `localhost:8080`.
+    pub(crate) name: Arc<str>,
+    /// The same, parsed.
+    pub(crate) address: Address,
+}
+
+impl NodeAddress {
+    /// The address as it was given, without its port and without the zone of an IPv6 address. Of a Unix socket, its path.
+    pub(crate) fn host(&self) -> &str {
+        #[cfg(unix)]
+        if let Address::Unix(path) = &self.address {
+            return path.to_str().unwrap_or_default();
+        }
+        let host = self.name.rsplit_once(':');
+        let host = host.map_or(&*self.name, |(host, _)| host);
+        let host = host.trim_start_matches('[').trim_end_matches(']');
+        host.split_once('%').map_or(host, |(ip, _)| ip)
+    }
+
+    pub(crate) fn spec(&self) -> NodeSpec {
+        NodeSpec {
+            id: self.id,
+            address: self.name.to_string(),
+        }
+    }
+}
+
+/// The id and the address: `node 3670673580 (127.0.0.1:8080)`.
+impl fmt::Display for NodeAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "node {} ({})", self.id, self.name)
+    }
+}
+
+/// A node as it was given to a manager.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NodeSpec {
+    /// The node's id.
+    pub id: NodeId,
+    /// The node's address.
+    pub address: String,
+}
+
+impl fmt::Display for NodeSpec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "node {} ({})", self.id, self.address)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_a_host_and_a_port() {
+        for socket in ["127.0.0.1:80", "[::1]:80"] {
+            let parsed = socket.parse().expect("an address");
+            let address = Address::parse(socket).expect("an address");
+            assert_eq!(address, Address::Socket(parsed));
+        }
+        for name in ["localhost:80", "Replica-1.example.com:80", "my_host:80"] {
+            let address = Address::parse(name).expect("an address");
+            assert_eq!(address.port(), Some(80));
+            let upper = name.to_ascii_uppercase();
+            assert_eq!(Address::parse(&upper).expect("an address"), address);
+        }
+    }
+
+    #[test]
+    fn the_zone_of_an_ipv6_address_keeps_its_case() {
+        let parse = |text| Address::parse(text).expect("an address");
+        assert_eq!(parse("[FE80::1%eth0]:80"), parse("[fe80::1%eth0]:80"));
+        assert_ne!(parse("[fe80::1%ETH0]:80"), parse("[fe80::1%eth0]:80"));
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_unix_socket_is_a_path() {
+        for path in ["/run/replica.sock", "replica.sock", "./with:colon"] {
+            let address = Address::parse(&format!("unix:{path}")).expect("an address");
+            assert_eq!(address, Address::Unix(Path::new(path).into()));
+            assert_eq!(address.port(), None);
+        }
+        for (text, why) in [
+            ("unix:", "no path"),
+            ("unix:///run/replica.sock", "unix:PATH"),
+        ] {
+            let error = Address::parse(text).expect_err(text);
+            assert!(error.to_string().contains(why), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn anything_else_is_refused_with_the_reason() {
+        for (text, why) in [
+            ("", "no port"),
+            ("localhost", "no port"),
+            (":80", "no host"),
+            ("localhost:", "not a number"),
+            ("localhost:http", "not a number"),
+            ("localhost:65536", "not a number"),
+            ("localhost:0", "port 0"),
+            ("[::1]:0", "port 0"),
+            ("::1:80", "needs brackets, as in [::1]:80"),
+            ("1:localhost:80", "more than one colon"),
+            ("http://localhost:80", "scheme"),
+            ("dns:///localhost:80", "scheme"),
+        ] {
+            let error = Address::parse(text).expect_err(text);
+            assert!(error.to_string().contains(why), "{text}: {error}");
+        }
+    }
+}

@@ -1,0 +1,238 @@
+//! Type-erased messages, and their encoding and decoding.
+
+use std::any::Any;
+use std::fmt;
+
+use bytes::{Buf, Bytes};
+use prost::Message;
+use tonic::Status;
+use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+
+use crate::util::{Panicked, decode_error, guard};
+
+/// A request or a reply of any method, for code that sees the calls of all methods.
+pub struct AnyMessage(Box<dyn Erased>);
+
+/// What all messages can do.
+trait Erased: Any + Message {
+    fn to_bytes(&self) -> Vec<u8>;
+
+    fn write_to(&self, buffer: &mut EncodeBuf<'_>);
+
+    fn name_of_type(&self) -> &'static str;
+}
+
+impl<T: Message + Any> Erased for T {
+    fn to_bytes(&self) -> Vec<u8> {
+        self.encode_to_vec()
+    }
+
+    fn write_to(&self, buffer: &mut EncodeBuf<'_>) {
+        buffer.reserve(self.encoded_len());
+        self.encode_raw(buffer);
+    }
+
+    fn name_of_type(&self) -> &'static str {
+        std::any::type_name::<T>()
+    }
+}
+
+impl AnyMessage {
+    /// Wraps a message.
+    pub fn new(message: impl Message + 'static) -> Self {
+        Self(Box::new(message))
+    }
+
+    /// The message, if its type is `T`.
+    pub fn downcast_ref<T: Message + 'static>(&self) -> Option<&T> {
+        let message: &dyn Any = &*self.0;
+        message.downcast_ref()
+    }
+
+    /// The message, to change it, if its type is `T`.
+    pub fn downcast_mut<T: Message + 'static>(&mut self) -> Option<&mut T> {
+        let message: &mut dyn Any = &mut *self.0;
+        message.downcast_mut()
+    }
+
+    /// The message itself, if its type is `T`.
+    ///
+    /// # Errors
+    ///
+    /// The wrapped message, if its type is another one.
+    pub fn downcast<T: Message + 'static>(self) -> Result<T, Self> {
+        match self.downcast_ref::<T>() {
+            Some(_) => {
+                let message: Box<dyn Any> = self.0;
+                let message = message.downcast();
+                Ok(*message.expect("its type was just checked"))
+            }
+            None => Err(self),
+        }
+    }
+
+    /// How many bytes the message has when it is encoded.
+    pub fn encoded_len(&self) -> usize {
+        self.0.encoded_len()
+    }
+
+    /// Encodes the message.
+    pub fn encode_to_vec(&self) -> Vec<u8> {
+        self.0.to_bytes()
+    }
+
+    /// Encodes the message for tonic.
+    fn encode_to(&self, buffer: &mut EncodeBuf<'_>) {
+        self.0.write_to(buffer);
+    }
+}
+
+/// The type and the size of the message.
+impl fmt::Debug for AnyMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AnyMessage")
+            .field("type", &self.0.name_of_type())
+            .field("bytes", &self.encoded_len())
+            .finish()
+    }
+}
+
+/// Encodes messages of any type, and leaves the decoding of those that arrive to whoever knows their type.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct AnyCodec;
+
+impl Codec for AnyCodec {
+    type Encode = AnyMessage;
+    type Decode = Bytes;
+    type Encoder = Self;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> Self {
+        Self
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self
+    }
+}
+
+impl Encoder for AnyCodec {
+    type Item = AnyMessage;
+    type Error = Status;
+
+    fn encode(&mut self, message: AnyMessage, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        message.encode_to(buffer);
+        Ok(())
+    }
+}
+
+impl Decoder for AnyCodec {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
+        Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
+    }
+}
+
+/// Decodes a reply.
+pub(crate) fn decode<R: Message + Default>(message: impl Buf) -> Result<R, Status> {
+    // The decoder may be the user's own code.
+    let decoded = guard(|| R::decode(message)).map_err(|Panicked(message)| {
+        Status::internal(format!("the decoder of the reply panicked: {message}"))
+    })?;
+    decoded.map_err(|error| {
+        let error = decode_error(&error);
+        Status::internal(format!("the reply does not decode: {error}"))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::BufMut;
+    use tonic::Code;
+
+    use super::*;
+    use crate::util::DECODE_ERROR;
+
+    #[test]
+    fn a_message_is_read_and_changed_by_its_type_only() {
+        let mut message = AnyMessage::new("a".to_string());
+        assert_eq!(
+            message.downcast_ref::<String>().map(String::as_str),
+            Some("a")
+        );
+        assert!(message.downcast_ref::<Vec<u8>>().is_none());
+        assert!(message.downcast_mut::<u32>().is_none());
+        message
+            .downcast_mut::<String>()
+            .expect("a string")
+            .push('b');
+        let shown = format!("{message:?}");
+        assert_eq!(
+            shown,
+            "AnyMessage { type: \"alloc::string::String\", bytes: 4 }"
+        );
+        assert_eq!(message.encode_to_vec().len(), message.encoded_len());
+        let message = message.downcast::<u32>().expect_err("a string");
+        assert_eq!(message.downcast::<String>().expect("a string"), "ab");
+    }
+
+    #[derive(Clone, PartialEq, Message)]
+    struct Nested {
+        #[prost(message, optional, boxed, tag = "1")]
+        inner: Option<Box<Nested>>,
+    }
+
+    #[test]
+    fn the_text_of_an_error_in_a_deeply_nested_reply_is_cut() {
+        let mut bytes = Vec::new();
+        for _ in 0..200 {
+            let mut outer = vec![1 << 3 | 2];
+            prost::encoding::encode_varint(bytes.len() as u64, &mut outer);
+            outer.append(&mut bytes);
+            bytes = outer;
+        }
+        let status = decode::<Nested>(&*bytes).expect_err("too deep");
+        assert_eq!(status.code(), Code::Internal);
+        let text = status.message();
+        assert!(text.len() < DECODE_ERROR + 100, "{text}");
+        assert!(text.contains("Nested.inner: Nested.inner"), "{text}");
+        assert!(text.contains(" bytes cut] "), "{text}");
+        assert!(text.ends_with("recursion limit reached"), "{text}");
+    }
+
+    /// A message whose decoder panics.
+    #[derive(Debug, Default)]
+    struct Panicking;
+
+    impl Message for Panicking {
+        fn encode_raw(&self, _: &mut impl BufMut) {}
+
+        fn merge_field(
+            &mut self,
+            _: u32,
+            _: prost::encoding::WireType,
+            _: &mut impl Buf,
+            _: prost::encoding::DecodeContext,
+        ) -> Result<(), prost::DecodeError> {
+            panic!("as asked");
+        }
+
+        fn encoded_len(&self) -> usize {
+            0
+        }
+
+        fn clear(&mut self) {}
+    }
+
+    #[test]
+    fn a_decoder_that_panics_is_an_error() {
+        let status = decode::<Panicking>(&[8, 1][..]).expect_err("it panics");
+        assert_eq!(status.code(), Code::Internal);
+        assert_eq!(
+            status.message(),
+            "the decoder of the reply panicked: as asked"
+        );
+    }
+}

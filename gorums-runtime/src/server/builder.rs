@@ -1,0 +1,308 @@
+//! The [`Server`] and its options.
+
+use std::time::Duration;
+
+use tokio::io::DuplexStream;
+use tokio::sync::mpsc;
+#[cfg(feature = "reflection")]
+use tonic::server::NamedService;
+#[cfg(feature = "reflection")]
+use tonic_reflection::server::{Builder, v1, v1alpha};
+
+use super::error::ServerError;
+use super::handler::ServerInterceptor;
+use super::listener::Listener;
+use super::peer::Clients;
+use super::serve::BoundServer;
+#[cfg(feature = "health")]
+use super::service::Health;
+use super::service::{ReplicaServer, Router, Servable, ServiceName};
+use super::tonic_options::{PING_INTERVAL, PING_TIMEOUT, recommended_server};
+#[cfg(feature = "_tls-any")]
+use crate::net::tls::RotatingCredentials;
+use crate::util::timer_or;
+
+/// Serves replicas over node streams and plain gRPC, with other gRPC services beside them.
+///
+/// ```no_run
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), gorums_runtime::errors::ServerError> {
+/// use gorums_runtime::Server;
+/// use register::register_gorums::RegisterReplicaServer;
+///
+/// let server = Server::new(RegisterReplicaServer::new(replica)).bind("127.0.0.1:0").await?;
+/// println!("serving on {}", server.address());
+/// server.serve_until(async { drop(tokio::signal::ctrl_c().await) }).await
+/// # }
+/// ```
+#[derive(Debug)]
+#[must_use = "a server does nothing until it serves"]
+pub struct Server {
+    pub(crate) router: Router,
+    pub(super) transport: tonic::transport::Server,
+    /// `None` if the connections are not encrypted.
+    #[cfg(feature = "_tls-any")]
+    pub(crate) tls: Option<RotatingCredentials>,
+    /// How long calls in flight may go on when the server shuts down.
+    pub(crate) grace: Duration,
+    pub(super) handshake_timeout: Duration,
+    pub(super) max_connections: usize,
+    pub(super) standard: Standard,
+    /// The connections by which the process calls itself, if the server is one of a system. They are not encrypted.
+    pub(crate) pipes: Option<mpsc::UnboundedReceiver<DuplexStream>>,
+}
+
+impl Server {
+    /// How long a server that shuts down lets calls in flight go on, unless [`grace`](Self::grace) sets another time.
+    pub const DEFAULT_GRACE: Duration = Duration::from_secs(10);
+
+    /// How long a client may take for the TLS and HTTP/2 handshakes, unless
+    /// [`handshake_timeout`](Self::handshake_timeout) sets another time.
+    pub const DEFAULT_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+
+    /// Creates a server of `services`: one [`ReplicaServer`], or a [`Router`] of several
+    /// services.
+    pub fn new(services: impl Servable<Router>) -> Self {
+        Self {
+            router: services.into_service().of_one_server(),
+            transport: recommended_server(tonic::transport::Server::builder()),
+            #[cfg(feature = "_tls-any")]
+            tls: None,
+            grace: Self::DEFAULT_GRACE,
+            handshake_timeout: Self::DEFAULT_HANDSHAKE_TIMEOUT,
+            max_connections: usize::MAX,
+            standard: Standard::default(),
+            pipes: None,
+        }
+    }
+
+    /// Accepts TLS connections only, and presents the certificate in `credentials`. Without this call, connections are not
+    /// encrypted. If the credentials have authorities, clients have to present a certificate that one of them has signed,
+    /// unless it is [optional](crate::CredentialsBuilder::optional_client_certificates); handlers find it in their
+    /// [`Context`](crate::Context::peer_certificates). [`RotatingCredentials`] can be replaced while the server uses them.
+    ///
+    /// A client whose handshake fails is reported by an event; see [`telemetry`](crate::telemetry). Needs the crate's feature
+    /// `tls-ring` or `tls-aws-lc`.
+    ///
+    /// ```no_run
+    /// # fn example(router: gorums_runtime::server::Router) -> Result<(), Box<dyn std::error::Error>> {
+    /// use gorums_runtime::{Credentials, Server};
+    ///
+    /// let [certificate, key, authorities] = ["replica.pem", "replica.key", "ca.pem"].map(std::fs::read);
+    /// let credentials = Credentials::from_pem(certificate?, key?, authorities?)?;
+    /// let server = Server::new(router).tls(credentials)?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// If the credentials have no certificate.
+    #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
+    pub fn tls(mut self, credentials: impl Into<RotatingCredentials>) -> Result<Self, ServerError> {
+        let credentials = credentials.into();
+        credentials.current().check_server()?;
+        self.tls = Some(credentials);
+        Ok(self)
+    }
+
+    /// Sets any other option of tonic's server, on top of those that
+    /// [`recommended_server`] sets. For TLS, there is `tls`.
+    ///
+    /// tonic's `timeout` bounds plain gRPC calls only, because tonic sees a node stream as one call that is answered at
+    /// once. [`ReplicaServer::timeout`] bounds the handlers of both transports.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # fn example(router: gorums_runtime::server::Router) -> gorums_runtime::Server {
+    /// gorums_runtime::Server::new(router)
+    ///     .configure(|server| server.max_connection_age(Duration::from_secs(3600)))
+    /// # }
+    /// ```
+    pub fn configure(
+        mut self,
+        configure: impl FnOnce(tonic::transport::Server) -> tonic::transport::Server,
+    ) -> Self {
+        self.transport = configure(self.transport);
+        self
+    }
+
+    /// Pings each connection that has been silent for `interval`, and closes it if the answer takes longer than
+    /// `timeout`. The server thus notices clients that have died. The defaults, which zero selects, are 10 s and 5 s.
+    pub fn keep_alive(self, interval: Duration, timeout: Duration) -> Self {
+        self.configure(|server| {
+            server
+                .http2_keepalive_interval(Some(timer_or(interval, PING_INTERVAL)))
+                .http2_keepalive_timeout(Some(timer_or(timeout, PING_TIMEOUT)))
+        })
+    }
+
+    /// Turns pings off. If a client dies without closing its connection, the server keeps that connection and its node
+    /// stream for ever.
+    pub fn without_keep_alive(self) -> Self {
+        self.configure(|server| server.http2_keepalive_interval(None))
+    }
+
+    /// Sets how long a client may take for the TLS and HTTP/2 handshakes after the server has accepted its connection.
+    /// A connection that takes longer is closed. The default, which zero selects, is 10 s.
+    pub fn handshake_timeout(mut self, timeout: Duration) -> Self {
+        self.handshake_timeout = timer_or(timeout, Self::DEFAULT_HANDSHAKE_TIMEOUT);
+        self
+    }
+
+    /// Limits the connections that the server has open at once. It accepts and immediately closes further ones, and logs a
+    /// warning. There is no limit by default; choose one below the process's limit on file descriptors.
+    pub fn max_connections(mut self, connections: usize) -> Self {
+        self.max_connections = connections;
+        self
+    }
+
+    /// Sets how long a server that shuts down lets calls in flight go on. Then it closes their connections. The default
+    /// is 10 s.
+    pub fn grace(mut self, grace: Duration) -> Self {
+        self.grace = grace;
+        self
+    }
+
+    /// Also serves gRPC's health service, which reports `health`. Needs the crate's feature `health`.
+    #[cfg(feature = "health")]
+    pub fn health(mut self, health: &Health) -> Self {
+        self.standard.health = Some(health.clone());
+        self
+    }
+
+    /// Also serves gRPC's reflection service, which describes the services in `descriptor_set` to clients such as
+    /// grpcurl. The set is an encoded `FileDescriptorSet` with all imports. `gorums_build` writes one, and so does
+    /// `protoc --include_imports --descriptor_set_out=FILE`.
+    #[cfg(feature = "reflection")]
+    pub fn reflection(mut self, descriptor_set: impl Into<Vec<u8>>) -> Self {
+        self.standard.descriptor_sets.push(descriptor_set.into());
+        self
+    }
+
+    /// Limits the size of messages, on both transports; see [`Router::max_message_size`].
+    pub fn max_message_size(mut self, bytes: usize) -> Self {
+        self.router = self.router.max_message_size(bytes);
+        self
+    }
+
+    /// Adds the clients that [accept calls](crate::ManagerBuilder::serve) to `clients` while they are connected, so that
+    /// this process can call them.
+    pub fn clients(mut self, clients: Clients) -> Self {
+        self.router = self.router.clients(clients);
+        self
+    }
+
+    /// Puts `interceptor` around the calls of all replicas, inside of those that were added before; see
+    /// [`ServerInterceptor`].
+    pub fn intercept(mut self, interceptor: impl ServerInterceptor) -> Self {
+        self.router = self.router.intercept(interceptor);
+        self
+    }
+
+    /// Measures the calls of all replicas; see [`metrics`](crate::metrics). Needs the crate's feature `metrics`.
+    #[cfg(feature = "metrics")]
+    pub fn metrics(mut self, metrics: &crate::observe::metrics::Metrics) -> Self {
+        self.router = self.router.metrics(metrics);
+        self
+    }
+
+    /// Listens on `address`: `host:port`, where port 0 takes a free one, or on Unix `unix:PATH`. From then on, clients that
+    /// connect wait until the returned server serves.
+    ///
+    /// A stale socket at `PATH` is replaced. Any other file there is an error.
+    ///
+    /// # Errors
+    ///
+    /// If the address is not valid or already in use.
+    pub async fn bind(self, address: impl Into<String>) -> Result<BoundServer, ServerError> {
+        Ok(BoundServer::new(
+            self,
+            Listener::bind(address.into()).await?,
+        ))
+    }
+
+    /// Serves on `address` (see [`bind`](Self::bind)) while the returned future is polled.
+    ///
+    /// # Errors
+    ///
+    /// If the address is not valid or already in use, or if the server fails.
+    pub async fn serve(self, address: impl Into<String>) -> Result<(), ServerError> {
+        self.bind(address).await?.serve().await
+    }
+}
+
+impl From<Router> for Server {
+    fn from(router: Router) -> Self {
+        Self::new(router)
+    }
+}
+
+impl<S: ServiceName> From<ReplicaServer<S>> for Server {
+    fn from(replica: ReplicaServer<S>) -> Self {
+        Self::new(replica)
+    }
+}
+
+/// Which of gRPC's standard services a server offers.
+#[derive(Debug, Default)]
+pub(super) struct Standard {
+    #[cfg(feature = "health")]
+    health: Option<Health>,
+    /// The services that the reflection service describes.
+    #[cfg(feature = "reflection")]
+    descriptor_sets: Vec<Vec<u8>>,
+}
+
+impl Standard {
+    /// Adds them to the services of `router`.
+    pub(super) fn add_to(&self, router: Router) -> Result<Router, ServerError> {
+        #[cfg(feature = "health")]
+        let router = match &self.health {
+            Some(health) => {
+                health.serve(router.names());
+                router.add_service(health.service())
+            }
+            None => router,
+        };
+        #[cfg(feature = "reflection")]
+        let router = with_reflection(router, &self.descriptor_sets)?;
+        Ok(router)
+    }
+
+    /// Makes the health service report that nothing is ready.
+    pub(super) fn stop(&self) {
+        #[cfg(feature = "health")]
+        if let Some(health) = &self.health {
+            health.stop();
+        }
+    }
+}
+
+#[cfg(feature = "reflection")]
+fn with_reflection(router: Router, descriptor_sets: &[Vec<u8>]) -> Result<Router, ServerError> {
+    if descriptor_sets.is_empty() {
+        return Ok(router);
+    }
+    let served = [
+        v1::ServerReflectionServer::<()>::NAME,
+        v1alpha::ServerReflectionServer::<()>::NAME,
+    ];
+    let served: Vec<&str> = router.names().chain(served).collect();
+    let builder = || {
+        let builder = Builder::configure();
+        #[cfg(feature = "health")]
+        let builder =
+            builder.register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET);
+        let builder = descriptor_sets.iter().fold(builder, |builder, set| {
+            builder.register_encoded_file_descriptor_set(set)
+        });
+        // A descriptor set may have services that are not served.
+        let names = served.iter().copied();
+        names.fold(builder, Builder::with_service_name)
+    };
+    // Clients of both versions are in use.
+    Ok(router
+        .add_service(builder().build_v1()?)
+        .add_service(builder().build_v1alpha()?))
+}

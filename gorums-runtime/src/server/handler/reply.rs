@@ -1,0 +1,318 @@
+//! Encodes a handler's replies and streams them to the caller.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Poll, ready};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use futures::{FutureExt, Stream};
+use prost::Message;
+use tokio::sync::{mpsc, oneshot};
+use tonic::Status;
+
+use super::context::Context;
+use super::run::{guarded, panicked};
+use super::shared::Terms;
+use super::time_limit::TimeLimit;
+use crate::rpc::status::{sendable, shortened};
+use crate::rpc::{AnyMessage, MessageSize, MethodDescriptor};
+use crate::server::limits::{Counted, Visit};
+use crate::util::{Mutex, debug_fields, guard};
+use crate::wire::{Account, END, Frame, Head, MethodName, Queue, RpcStatus};
+
+/// Where a handler sends the replies of a method that `returns (stream ...)`.
+///
+/// The stream ends once the handler has returned and the sink is dropped. Sending exerts back-pressure. Over plain gRPC
+/// it waits once [`CAPACITY`](Self::CAPACITY) replies wait for HTTP/2 to take them. On a node stream, which all calls
+/// of a client share, it waits for room within the [stream's limit](crate::server::StreamLimits::replies).
+pub struct ReplySink<T>(SinkTarget<T>);
+
+enum SinkTarget<T> {
+    Response(ResponseSink, fn(T) -> AnyMessage),
+    /// A node stream. Dropping `more` reports that no replies follow; sending on it reports why none can. It is closed when the
+    /// call has ended.
+    Stream {
+        queue: Arc<Queue>,
+        framing: Framing,
+        context: Context,
+        more: Mutex<Option<oneshot::Sender<Status>>>,
+    },
+}
+
+/// The response to a plain gRPC call.
+pub(crate) struct ResponseSink {
+    replies: mpsc::Sender<Unsent>,
+    unread: Arc<Account>,
+    most: MessageSize,
+}
+
+impl<T: Message + 'static> From<ResponseSink> for ReplySink<T> {
+    fn from(response: ResponseSink) -> Self {
+        Self(SinkTarget::Response(response, AnyMessage::new))
+    }
+}
+
+impl<T> ReplySink<T> {
+    /// How many replies of a plain gRPC call wait until HTTP/2 takes them.
+    pub const CAPACITY: usize = 16;
+
+    /// Returns a sink on a node stream, and a future that ends when the sink is dropped or fails to send a reply.
+    pub(crate) fn on_stream(
+        context: Context,
+        framing: Framing,
+        queue: Arc<Queue>,
+    ) -> (
+        Self,
+        impl Future<Output = Result<(), Status>> + Send + use<T>,
+    ) {
+        let (more, emptied) = oneshot::channel();
+        let sink = Self(SinkTarget::Stream {
+            queue,
+            framing,
+            context,
+            more: Mutex::new(Some(more)),
+        });
+        (sink, emptied.map(|failed| failed.map_or(Ok(()), Err)))
+    }
+}
+
+impl<T: Message> ReplySink<T> {
+    /// Waits until there is room for the reply, and enqueues it.
+    ///
+    /// # Errors
+    ///
+    /// `Cancelled` if the caller no longer waits; the handler can return it with `?`.
+    ///
+    /// `OutOfRange` if the reply is larger than [`max_message_size`](crate::Server::max_message_size). The call ends
+    /// with this error, whatever the handler returns.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped before it completes, nothing is sent.
+    pub async fn send(&self, reply: T) -> Result<(), Status> {
+        match &self.0 {
+            SinkTarget::Response(response, any) => response.send(any(reply)).await,
+            SinkTarget::Stream {
+                queue,
+                framing,
+                context,
+                more,
+            } => {
+                let has_ended = more.lock().as_ref().is_none_or(oneshot::Sender::is_closed);
+                if has_ended || context.is_cancelled() {
+                    return Err(cancelled());
+                }
+                // A task that the handler spawned may send the reply. The call has to hear of a panic even then.
+                let mut frame = Frame::default();
+                guard(|| framing.reply(&reply, &mut frame))
+                    .unwrap_or_else(|it| Err(panicked(framing.method, &it)))
+                    .inspect_err(|status| {
+                        let mut more = more.lock();
+                        // Fails only if the call has ended.
+                        let _ = more.take().map(|more| more.send(status.clone()));
+                    })?;
+                tokio::select! {
+                    biased;
+                    () = queue.push_with_patience(frame) => Ok(()),
+                    () = context.cancelled() => Err(cancelled()),
+                }
+            }
+        }
+    }
+}
+
+debug_fields!([T] ReplySink<T>, |_| {});
+
+impl ResponseSink {
+    async fn send(&self, reply: AnyMessage) -> Result<(), Status> {
+        tokio::select! {
+            biased;
+            () = self.unread.until_room() => {}
+            () = self.replies.closed() => return Err(cancelled()),
+        }
+        let room = self.replies.reserve().await.map_err(|_| cancelled())?;
+        let bytes = reply.encoded_len();
+        let checked = self.most.check("reply", bytes);
+        room.send(match &checked {
+            Ok(()) => (Ok(reply), Some(Counted::new(&self.unread, bytes))),
+            Err(status) => (Err(status.clone()), None),
+        });
+        checked
+    }
+}
+
+fn cancelled() -> Status {
+    Status::cancelled("the caller no longer waits for replies")
+}
+
+/// A reply or a status that HTTP/2 has not taken yet. Replies count as unread.
+type Unsent = (Result<AnyMessage, Status>, Option<Counted>);
+
+/// The replies of a handler, and the status that it ends with.
+pub(crate) struct ReplyStream {
+    replies: mpsc::Receiver<Unsent>,
+    context: Context,
+    limit: Option<TimeLimit>,
+    /// Counts the unread replies of the client while this stream exists.
+    _visit: Visit,
+}
+
+impl ReplyStream {
+    /// Starts the handler that `handle` makes from a sink. `limit` bounds its time.
+    pub(crate) fn start(
+        context: Context,
+        terms: &Terms,
+        limit: Option<Duration>,
+        handle: impl FnOnce(ResponseSink) -> BoxFuture<'static, Result<(), Status>>,
+    ) -> Self {
+        let (sender, replies) = mpsc::channel(ReplySink::<()>::CAPACITY);
+        let visit = terms.peers.visit(context.peer_address(), &terms.limits);
+        let handler = handle(ResponseSink {
+            replies: sender.clone(),
+            unread: Arc::clone(&visit.unread),
+            most: terms.max_message_size,
+        });
+        let handler = terms.abandoned.counting(&context, handler);
+        let handler = guarded(context.method(), handler);
+        // A task of its own keeps the handler independent of how fast its caller reads.
+        terms.handlers.spawn(async move {
+            if let Err(status) = handler.await {
+                // Fails only if the caller no longer waits.
+                let _ = sender.send((Err(status), None)).await;
+            }
+        });
+        Self {
+            replies,
+            context,
+            limit: limit.map(TimeLimit::new),
+            _visit: visit,
+        }
+    }
+}
+
+impl Stream for ReplyStream {
+    type Item = Result<AnyMessage, Status>;
+
+    fn poll_next(
+        mut self: Pin<&mut Self>,
+        cx: &mut std::task::Context<'_>,
+    ) -> Poll<Option<Self::Item>> {
+        if let Some(limit) = &mut self.limit
+            && let Poll::Ready(status) = limit.poll_over(cx)
+        {
+            self.replies.close();
+            return Poll::Ready(Some(Err(status)));
+        }
+        let next = ready!(self.replies.poll_recv(cx));
+        Poll::Ready(next.map(|(reply, _)| reply.map_err(sendable)))
+    }
+}
+
+impl Drop for ReplyStream {
+    fn drop(&mut self) {
+        self.context.abandon();
+    }
+}
+
+/// What all messages to the caller of one call share.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Framing {
+    pub(crate) number: u64,
+    pub(crate) method: &'static MethodDescriptor,
+    pub(crate) max_message_size: MessageSize,
+    /// Whether the client understands the extensions of the protocol.
+    pub(crate) extended: bool,
+}
+
+impl Framing {
+    /// Writes the message with a reply.
+    #[inline]
+    pub(crate) fn reply(self, reply: &impl Message, frame: &mut Frame) -> Result<(), Status> {
+        self.head().write(reply, frame)?;
+        if frame.as_slice().len() > self.max_message_size.most() {
+            self.max_message_size.check("reply", reply.encoded_len())?;
+        }
+        Ok(())
+    }
+
+    /// The message that the call has failed. `None` if it is too large to send.
+    pub(crate) fn failure(self, status: &Status) -> Option<Frame> {
+        let shorter = shortened(status);
+        let status = shorter.as_ref().unwrap_or(status);
+        let head = Head {
+            status: Some(&RpcStatus::of(status)),
+            metadata: self.extended.then(|| status.metadata()),
+            ..self.last()
+        };
+        let frame = head.alone().or_else(|_| {
+            // The status has metadata that a message cannot carry. The code counts.
+            let metadata = None;
+            Head { metadata, ..head }.alone()
+        });
+        frame.ok()
+    }
+
+    /// Sends the message that the call has failed.
+    #[cold]
+    pub(crate) fn refuse(self, status: &Status, queue: &Queue) -> Result<(), Status> {
+        let failure = self.failure(status);
+        failure.map_or(Ok(()), |frame| reply(queue, &frame))
+    }
+
+    /// The message that no more replies follow, if the client understands that. Other clients learn of failures only.
+    pub(crate) fn end(self) -> Option<Frame> {
+        self.extended.then(|| self.last().alone().ok()).flatten()
+    }
+
+    /// What the last message to the caller begins with.
+    fn last(self) -> Head<'static> {
+        let ends = self.extended && self.method.streams_replies();
+        Head {
+            entry: ends.then_some((END, "")),
+            ..self.head()
+        }
+    }
+
+    fn head(self) -> Head<'static> {
+        Head {
+            number: self.number,
+            method: Some(MethodName::Of(self.method)),
+            ..Head::default()
+        }
+    }
+}
+
+/// The message that a request has failed.
+pub(crate) fn failure(
+    number: u64,
+    method: MethodName<'_>,
+    status: &Status,
+) -> Result<Frame, Status> {
+    let head = Head {
+        number,
+        method: Some(method),
+        status: Some(&RpcStatus::of(status)),
+        ..Head::default()
+    };
+    head.alone()
+}
+
+/// Sends the reply of a call that was admitted while there was room.
+///
+/// # Errors
+///
+/// If the client's unread replies leave no room for it.
+pub(crate) fn reply(queue: &Queue, frame: &Frame) -> Result<(), Status> {
+    match queue.push_reply(frame) {
+        true => Ok(()),
+        false => Err(no_room()),
+    }
+}
+
+/// The status of a call for whose reply there is no room.
+pub(crate) fn no_room() -> Status {
+    Status::resource_exhausted(
+        "the client's unread replies leave no room for this one; read them sooner, or make fewer calls at once",
+    )
+}

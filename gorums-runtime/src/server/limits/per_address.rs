@@ -1,0 +1,255 @@
+//! Counts the streams, waiting requests and unread replies of each peer.
+
+use std::collections::HashMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use tonic::Status;
+
+use super::StreamLimits;
+use crate::util::Mutex;
+use crate::wire::Account;
+
+/// The peers that have open streams or unread replies.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Peers(Arc<Mutex<HashMap<IpAddr, PeerEntry>>>);
+
+#[derive(Debug)]
+struct PeerEntry {
+    /// Whose its open streams are.
+    streams: Vec<Client>,
+    /// How many visits there are, including those of streams.
+    visits: usize,
+    unread: Arc<Account>,
+    backlog: Arc<Account>,
+}
+
+/// A stream or a call of a peer. Dropping it ends it.
+#[derive(Debug)]
+pub(crate) struct Visit {
+    peers: Peers,
+    peer: Option<IpAddr>,
+    /// Whose stream it is. `None` if it is a call.
+    client: Option<Client>,
+    /// Counts the peer's unread replies.
+    pub(crate) unread: Arc<Account>,
+    /// Counts the requests of the peer that wait for their turn.
+    pub(crate) backlog: Arc<Account>,
+}
+
+/// Bytes that count in an account of a peer until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Counted {
+    account: Arc<Account>,
+    bytes: usize,
+}
+
+/// A client at an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Client {
+    Named(u128),
+    /// One that gives no name, such as those in Go, is known by the port of its connection.
+    At(u16),
+}
+
+impl Peers {
+    /// Admits one more stream of the client at `address`, with its name if it gives one. Clients without an address are not
+    /// told apart and not limited.
+    ///
+    /// # Errors
+    ///
+    /// If the client or its address has as many streams as it may have.
+    pub(crate) fn admit(
+        &self,
+        address: Option<SocketAddr>,
+        name: Option<u128>,
+        limits: &StreamLimits,
+    ) -> Result<Visit, Status> {
+        let mut visit = self.visit(address, limits);
+        if let Some(address) = address
+            && let Some(peer) = self.0.lock().get_mut(&address.ip())
+        {
+            let client = name.map_or(Client::At(address.port()), Client::Named);
+            peer.check(client, address.ip(), limits)?;
+            peer.streams.push(client);
+            visit.client = Some(client);
+        }
+        Ok(visit)
+    }
+
+    /// Registers a call of the peer at `address`. Without one, it has accounts of its own.
+    pub(crate) fn visit(&self, address: Option<SocketAddr>, limits: &StreamLimits) -> Visit {
+        let new = || PeerEntry {
+            streams: Vec::new(),
+            visits: 0,
+            unread: Arc::new(Account::new(
+                limits.peer_reply_bytes,
+                limits.streams_per_address,
+            )),
+            backlog: Arc::new(Account::new(limits.peer_backlog_bytes, 1)),
+        };
+        let peer = address.map(|address| address.ip());
+        let (mut peers, mut own);
+        let entry = match peer {
+            Some(peer) => {
+                peers = self.0.lock();
+                peers.entry(peer).or_insert_with(new)
+            }
+            None => {
+                own = new();
+                &mut own
+            }
+        };
+        entry.visits += 1;
+        Visit {
+            peers: self.clone(),
+            peer,
+            client: None,
+            unread: Arc::clone(&entry.unread),
+            backlog: Arc::clone(&entry.backlog),
+        }
+    }
+
+    /// How many bytes the peers have not read.
+    #[cfg(feature = "metrics")]
+    pub(crate) fn unread(&self) -> usize {
+        self.0.lock().values().map(|peer| peer.unread.bytes()).sum()
+    }
+}
+
+impl PeerEntry {
+    /// Checks that the client may have one more stream.
+    fn check(&self, client: Client, address: IpAddr, limits: &StreamLimits) -> Result<(), Status> {
+        let of_client = self.streams.iter().filter(|it| **it == client).count();
+        let (whose, most, option) = if of_client >= limits.streams_per_peer {
+            let whose = "this client has".to_owned();
+            (whose, limits.streams_per_peer, "streams_per_peer")
+        } else if self.streams.len() >= limits.streams_per_address {
+            let whose = format!("the clients at {address} have");
+            (whose, limits.streams_per_address, "streams_per_address")
+        } else {
+            return Ok(());
+        };
+        Err(Status::resource_exhausted(format!(
+            "{whose} {most} streams open, the most that are allowed; close some, or raise StreamLimits::{option} at the server"
+        )))
+    }
+}
+
+impl Counted {
+    pub(crate) fn new(account: &Arc<Account>, bytes: usize) -> Self {
+        account.add(bytes);
+        Self {
+            account: Arc::clone(account),
+            bytes,
+        }
+    }
+
+    /// How many they are.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Changes how many they are.
+    pub(crate) fn set(&mut self, bytes: usize) {
+        let before = std::mem::replace(&mut self.bytes, bytes);
+        match bytes.checked_sub(before) {
+            Some(more) => self.account.add(more),
+            None => self.account.subtract(before - bytes),
+        }
+    }
+
+    /// Whether there is room for as many.
+    pub(crate) fn may_be(&self, bytes: usize) -> bool {
+        bytes <= self.bytes || self.account.has_room(bytes - self.bytes, false)
+    }
+
+    /// Whether the account has no room for more.
+    pub(crate) fn is_full(&self) -> bool {
+        self.account.is_full()
+    }
+}
+
+/// None, in an account of their own.
+impl Default for Counted {
+    fn default() -> Self {
+        Self::new(&Arc::new(Account::new(usize::MAX, 1)), 0)
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.account.subtract(self.bytes);
+    }
+}
+
+impl Drop for Visit {
+    fn drop(&mut self) {
+        let Some(peer) = self.peer else {
+            return;
+        };
+        let mut peers = self.peers.0.lock();
+        if let Some(entry) = peers.get_mut(&peer) {
+            if let Some(client) = self.client
+                && let Some(stream) = entry.streams.iter().position(|it| *it == client)
+            {
+                entry.streams.swap_remove(stream);
+            }
+            entry.visits -= 1;
+            if entry.visits == 0 {
+                peers.remove(&peer);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    const IP: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
+    const ADDRESS: SocketAddr = SocketAddr::new(IP, 1000);
+
+    #[test]
+    fn a_client_has_as_many_streams_as_it_may_and_more_when_one_has_ended() {
+        let limits = StreamLimits::new().streams_per_peer(2);
+        let peers = Peers::default();
+        for client in [None, Some(7)] {
+            let admit = || peers.admit(Some(ADDRESS), client, &limits);
+            let first = admit().expect("there is room");
+            let second = admit().expect("there is room");
+            let refused = admit().expect_err("it has two");
+            assert!(
+                refused.message().contains("StreamLimits::streams_per_peer"),
+                "{refused}"
+            );
+            let other = peers.admit(Some(ADDRESS), Some(8), &limits);
+            other.expect("another client's");
+            let elsewhere = SocketAddr::from(([10, 0, 0, 2], 1000));
+            let elsewhere = peers.admit(Some(elsewhere), None, &limits);
+            elsewhere.expect("another address");
+            drop(first);
+            admit().expect("one has ended");
+            drop(second);
+        }
+        assert!(peers.0.lock().is_empty());
+    }
+
+    #[test]
+    fn a_client_that_gives_itself_many_names_has_no_more_streams_than_its_address_may() {
+        let limits = StreamLimits::new().streams_per_address(10);
+        let peers = Peers::default();
+        let admit = |name| peers.admit(Some(ADDRESS), Some(name), &limits);
+        let streams: Vec<_> = (0..10).map(admit).collect();
+        assert!(streams.iter().all(Result::is_ok));
+        let refused = admit(10).expect_err("it has ten");
+        assert!(
+            refused
+                .message()
+                .contains("StreamLimits::streams_per_address"),
+            "{refused}"
+        );
+    }
+}

@@ -1,0 +1,246 @@
+//! The connected clients that a server can call.
+
+use std::fmt;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use crate::client::configuration::{Configuration, Membership};
+use crate::client::manager::{Manager, ManagerBuilder};
+use crate::client::node::{Node, Shared};
+use crate::client::node_state::{Connections, Connectivity, DISCONNECTED};
+use crate::client::stream::{Carrier, Numbers};
+use crate::net::channel::Endpoint;
+use crate::net::dial::{ConnectionOptions, Connector};
+use crate::rpc::{Address, NodeAddress, NodeId, Transport};
+use crate::util::{Mutex, RuntimeWatch, Tasks};
+use crate::wire::StreamMessage;
+
+/// The clients of a server that accept calls from it, as nodes.
+///
+/// A client accepts calls if its manager [serves](ManagerBuilder::serve) something. The calls travel on the node stream
+/// that the client has opened, so that the client needs no address of its own, and may be behind a firewall. A multicast
+/// to all clients is a broadcast to subscribers:
+///
+/// ```no_run
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), Box<dyn std::error::Error>> {
+/// use gorums_runtime::Server;
+/// use gorums_runtime::server::Clients;
+/// use register::register_gorums::{RegisterConfiguration, RegisterReplicaServer};
+///
+/// let clients = Clients::new();
+/// let server = Server::new(RegisterReplicaServer::new(replica)).clients(clients.clone());
+/// let running = server.bind("127.0.0.1:4000").await?.start();
+///
+/// // Whoever is connected at the time of each call.
+/// let subscribers = RegisterConfiguration::new(clients.membership());
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Each connection of a client is a node with an id of its own, from 2²⁰ on and above those of a system's members. No
+/// later one gets it. A slow client is limited like any slow node, by [`ManagerBuilder::queue_limit`]: calls fail on it, and
+/// others do not wait for it.
+///
+/// A cheap handle: clones are the same clients.
+#[derive(Clone)]
+pub struct Clients(Arc<ClientPool>);
+
+struct ClientPool {
+    shared: Shared,
+    connection: ConnectionOptions,
+    tasks: Tasks,
+    runtime_watch: RuntimeWatch,
+    state: Mutex<State>,
+}
+
+struct State {
+    /// In the order in which they connected.
+    clients: Vec<Connected>,
+    /// The id of the next client.
+    next: u32,
+}
+
+struct Connected {
+    /// The name that the client gives itself, if it gives one.
+    name: Option<u128>,
+    node: Node,
+}
+
+impl Clients {
+    /// The id of the first client. Those of members are usually lower. This is the rule of Gorums (2026).
+    pub const FIRST_ID: NodeId = NodeId::new(1 << 20);
+
+    /// Creates the clients of a server, without any yet.
+    ///
+    /// # Panics
+    ///
+    /// Outside of a tokio runtime.
+    pub fn new() -> Self {
+        Self::with_options(|options| options)
+    }
+
+    /// Like [`new`](Self::new), but with options of the calls to the clients, such as
+    /// [`queue_limit`](ManagerBuilder::queue_limit). Those of connections, and nodes, have no effect.
+    ///
+    /// # Panics
+    ///
+    /// Outside of a tokio runtime.
+    pub fn with_options(configure: impl FnOnce(ManagerBuilder) -> ManagerBuilder) -> Self {
+        Self::with_ids_from(Self::FIRST_ID, configure)
+    }
+
+    /// The clients of a system with these `members`, whose ids no client gets.
+    pub(crate) fn of_system(
+        members: impl Iterator<Item = NodeId>,
+        options: ManagerBuilder,
+    ) -> Self {
+        let above = members.max().and_then(|id| id.get().checked_add(1));
+        let first = above.map_or(Self::FIRST_ID, NodeId::new);
+        Self::with_ids_from(first.max(Self::FIRST_ID), |_| options)
+    }
+
+    fn with_ids_from(
+        first: NodeId,
+        configure: impl FnOnce(ManagerBuilder) -> ManagerBuilder,
+    ) -> Self {
+        let options = configure(Manager::builder())
+            .of_clients()
+            .transport(Transport::NodeStream)
+            .keep_connected();
+        let tasks = Tasks::new();
+        Self(Arc::new(ClientPool {
+            shared: Shared {
+                connections: Connections::of_clients(),
+                numbers: Numbers::of_server(),
+                ..options.shared()
+            },
+            connection: ConnectionOptions::new(ManagerBuilder::DEFAULT_CONNECT_TIMEOUT)
+                .in_process(Connector::none("a client has no address to connect to")),
+            runtime_watch: RuntimeWatch::new(&tasks),
+            tasks,
+            state: Mutex::new(State {
+                clients: Vec::new(),
+                next: first.get(),
+            }),
+        }))
+    }
+
+    /// The configuration of the clients that are connected now. It does not change: calls on a client that has
+    /// disconnected fail with `Unavailable`.
+    ///
+    /// It has no nodes if there are none.
+    pub fn configuration(&self) -> Configuration {
+        let state = self.0.state.lock();
+        let nodes = state.clients.iter().map(|client| client.node.clone());
+        Configuration::of_manager(nodes.collect(), self.0.tasks.clone())
+    }
+
+    /// The clients that are connected at the time of each call, for services that follow them; see [`Membership`].
+    pub fn membership(&self) -> Membership {
+        let clients = self.clone();
+        Membership::following(move || clients.configuration())
+    }
+
+    /// Which clients are connected, as a set and as events; see [`Connectivity`].
+    pub fn connectivity(&self) -> Connectivity {
+        Connectivity::new(&self.0.shared.connections, self.0.tasks.closed().clone())
+    }
+
+    /// Adds the client at `address`, whose stream is the `carrier`, in the place that its older stream has by the same `name`.
+    /// `None` if there are no more ids.
+    pub(crate) fn admit(
+        &self,
+        name: Option<u128>,
+        address: Option<SocketAddr>,
+        carrier: Carrier,
+    ) -> Option<ConnectedClient> {
+        let mut state = self.0.state.lock();
+        let id = NodeId::new(state.next);
+        let node = self.node(id, address, carrier)?;
+        state.next = state.next.checked_add(1)?;
+        state
+            .clients
+            .retain(|client| name.is_none() || client.name != name);
+        state.clients.push(Connected {
+            name,
+            node: node.clone(),
+        });
+        drop(state);
+        node.join();
+        let clients = self.clone();
+        Some(ConnectedClient { clients, node })
+    }
+
+    fn node(&self, id: NodeId, address: Option<SocketAddr>, carrier: Carrier) -> Option<Node> {
+        let name = match address {
+            Some(address) => address.to_string(),
+            None => "a client without an address".to_owned(),
+        };
+        let pool = &*self.0;
+        let address = NodeAddress {
+            id,
+            name: name.into(),
+            address: Address::Socket(address.unwrap_or_else(|| (Ipv4Addr::UNSPECIFIED, 0).into())),
+        };
+        let tasks = pool.tasks.child();
+        let endpoint = Endpoint::new(&address, &pool.connection, tasks.clone());
+        let link = endpoint.ok()?.connect_lazy();
+        let (shared, watch) = (&pool.shared, pool.runtime_watch.clone());
+        Some(Node::new(
+            address,
+            link,
+            Some(carrier),
+            shared,
+            tasks,
+            watch,
+        ))
+    }
+
+    fn remove(&self, node: &Node) {
+        let clients = &mut self.0.state.lock().clients;
+        clients.retain(|client| !client.node.is(node));
+    }
+}
+
+impl Default for Clients {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl Drop for ClientPool {
+    fn drop(&mut self) {
+        self.tasks.close();
+    }
+}
+
+impl fmt::Debug for Clients {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = self.0.state.lock();
+        let nodes = state.clients.iter().map(|client| &client.node);
+        f.debug_list().entries(nodes).finish()
+    }
+}
+
+/// A client while it is connected. Dropping it fails the calls on the client, and removes it.
+#[derive(Debug)]
+pub(crate) struct ConnectedClient {
+    clients: Clients,
+    /// The client as a node.
+    pub(crate) node: Node,
+}
+
+impl ConnectedClient {
+    /// Delivers a reply of the client to its call.
+    pub(crate) fn deliver(&self, reply: StreamMessage<'_>) {
+        self.node.stream().deliver(reply);
+    }
+}
+
+impl Drop for ConnectedClient {
+    fn drop(&mut self) {
+        self.clients.remove(&self.node);
+        self.node.remove(DISCONNECTED);
+    }
+}

@@ -1,0 +1,83 @@
+//! Decodes requests at the server.
+
+use std::marker::PhantomData;
+
+use bytes::Buf;
+use prost::Message;
+use tonic::Status;
+use tonic::codec::{DecodeBuf, Decoder};
+
+use crate::rpc::{Method, MethodDescriptor};
+use crate::util::{Panicked, decode_error, guard};
+
+/// Decodes the requests of `M`.
+pub(super) struct RequestDecoder<M>(pub(super) PhantomData<fn() -> M>);
+
+impl<M: Method> Decoder for RequestDecoder<M> {
+    type Item = M::Request;
+    type Error = Status;
+
+    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<M::Request>, Status> {
+        decode_at_once::<M>(buffer).map(Some)
+    }
+}
+
+/// Decodes a request of `M` before its handler begins. Nothing else guards the message's own code, which may panic.
+pub(crate) fn decode_at_once<M: Method>(request: impl Buf) -> Result<M::Request, Status> {
+    guard(|| decode::<M>(request))
+        .unwrap_or_else(|panicked| Err(panicked_at_once(&M::DESCRIPTOR, &panicked)))
+}
+
+/// Decodes a request of `M`, or blames the caller if that fails. A message's own code may panic.
+pub(crate) fn decode<M: Method>(request: impl Buf) -> Result<M::Request, Status> {
+    M::Request::decode(request).map_err(|error| {
+        let error = decode_error(&error);
+        Status::invalid_argument(format!("the request does not decode: {error}"))
+    })
+}
+
+/// The status of a call that panicked before its handler began.
+pub(crate) fn panicked_at_once(method: &MethodDescriptor, panicked: &Panicked) -> Status {
+    let (method, message) = (method.full_name(), &panicked.0);
+    Status::internal(format!(
+        "a call of {method} panicked before its handler ran: {message}"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use tonic::Code;
+
+    use super::*;
+
+    #[derive(Clone, PartialEq, Message)]
+    struct Nested {
+        #[prost(message, optional, boxed, tag = "1")]
+        inner: Option<Box<Nested>>,
+    }
+
+    struct Nest;
+
+    impl Method for Nest {
+        type Request = Nested;
+        type Reply = ();
+        const PATH: &str = "/a.B/Nest";
+    }
+
+    #[test]
+    fn the_text_of_an_error_in_a_deeply_nested_request_is_cut() {
+        let mut bytes = Vec::new();
+        for _ in 0..200 {
+            let mut outer = vec![1 << 3 | 2];
+            prost::encoding::encode_varint(bytes.len() as u64, &mut outer);
+            outer.append(&mut bytes);
+            bytes = outer;
+        }
+        let status = decode::<Nest>(&*bytes).expect_err("too deep");
+        assert_eq!(status.code(), Code::InvalidArgument);
+        let text = status.message();
+        assert!(text.len() < 700, "{text}");
+        assert!(text.contains("Nested.inner"), "{text}");
+        assert!(text.ends_with("recursion limit reached"), "{text}");
+    }
+}

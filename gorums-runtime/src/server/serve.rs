@@ -1,0 +1,267 @@
+//! Binds a server, serves its connections and shuts it down.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::task::Poll;
+
+use futures::future::BoxFuture;
+use futures::stream::{BoxStream, iter, poll_fn, select};
+use futures::{FutureExt, Stream, StreamExt};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::task::JoinHandle;
+use tokio_stream::wrappers::UnboundedReceiverStream;
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tonic::transport::server::{Connected, TcpIncoming};
+use tower::util::MapRequestLayer;
+
+use super::accept::{
+    AcceptError, AcceptedConnection, Closable, Closing, ConnectionInfo, Incoming, accepting,
+};
+use super::builder::Server;
+use super::error::ServerError;
+use super::listener::Listener;
+use crate::net::io::InProcess;
+
+/// A server that listens on an address but does not serve yet. [`Server::bind`] creates it.
+#[derive(Debug)]
+#[must_use = "a server does nothing until it serves"]
+pub struct BoundServer {
+    server: Server,
+    listener: Listener,
+    listen_address: String,
+}
+
+impl BoundServer {
+    pub(super) fn new(server: Server, listener: Listener) -> Self {
+        Self {
+            server,
+            listen_address: listener.address(),
+            listener,
+        }
+    }
+
+    /// Returns the IP address and port that the server listens on, or `0.0.0.0:0` for a Unix socket.
+    pub fn address(&self) -> SocketAddr {
+        let address = self.listener.socket_address();
+        address.unwrap_or((Ipv4Addr::UNSPECIFIED, 0).into())
+    }
+
+    /// Returns the address that the server listens on, as `ip:port` or `unix:PATH`.
+    pub fn listen_address(&self) -> &str {
+        &self.listen_address
+    }
+
+    /// Serves while the returned future is polled.
+    ///
+    /// # Errors
+    ///
+    /// When the server breaks.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future closes the server's connections at once.
+    pub async fn serve(self) -> Result<(), ServerError> {
+        self.serve_until(std::future::pending()).await
+    }
+
+    /// Serves until `stop` completes. Then the server accepts no more connections and calls, and the future ends once
+    /// the calls in flight have ended. Calls that take longer than the server's [`grace`](Server::grace) lose their
+    /// connections.
+    ///
+    /// # Errors
+    ///
+    /// When the server breaks.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future closes the server's connections at once.
+    pub async fn serve_until(
+        self,
+        stop: impl Future<Output = ()> + Send,
+    ) -> Result<(), ServerError> {
+        let incoming = self.listener.into_incoming();
+        self.server.run_accepting(incoming, stop).await
+    }
+
+    /// Serves in the background, on the current tokio runtime.
+    ///
+    /// # Panics
+    ///
+    /// Outside a tokio runtime.
+    pub fn start(self) -> RunningServer {
+        let stop = CancellationToken::new();
+        let stopped = stop.clone().cancelled_owned();
+        RunningServer {
+            address: self.address(),
+            listen_address: self.listen_address.clone(),
+            task: tokio::spawn(self.serve_until(stopped)),
+            stop: stop.drop_guard(),
+        }
+    }
+}
+
+/// A server that runs in the background. [`BoundServer::start`] starts it.
+///
+/// Dropping it shuts the server down like [`shutdown`](Self::shutdown), but does not wait.
+#[derive(Debug)]
+#[must_use = "dropping a running server shuts it down"]
+pub struct RunningServer {
+    address: SocketAddr,
+    listen_address: String,
+    task: JoinHandle<Result<(), ServerError>>,
+    stop: DropGuard,
+}
+
+impl RunningServer {
+    /// Returns the IP address and port that the server listens on, or `0.0.0.0:0` for a Unix socket.
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Returns the address that the server listens on, as `ip:port` or `unix:PATH`.
+    pub fn listen_address(&self) -> &str {
+        &self.listen_address
+    }
+
+    /// Shuts the server down and waits until it has ended: see [`BoundServer::serve_until`].
+    ///
+    /// # Errors
+    ///
+    /// If the server failed.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the server still shuts down.
+    pub async fn shutdown(self) -> Result<(), ServerError> {
+        drop(self.stop);
+        ended(self.task).await
+    }
+}
+
+/// Waits until the `task` of a server has ended.
+pub(crate) async fn ended(task: JoinHandle<Result<(), ServerError>>) -> Result<(), ServerError> {
+    match task.await {
+        Ok(outcome) => outcome,
+        Err(error) => match error.try_into_panic() {
+            Ok(panic) => std::panic::resume_unwind(panic),
+            // The runtime is shutting down, and the server with it.
+            Err(_) => Ok(()),
+        },
+    }
+}
+
+impl Server {
+    /// Serves the connections of `incoming`; see [`serve_connections`](Self::serve_connections).
+    pub(crate) async fn run_accepting(
+        self,
+        incoming: Incoming,
+        stop: impl Future<Output = ()> + Send,
+    ) -> Result<(), ServerError> {
+        match incoming {
+            Incoming::Tcp(listener) => {
+                // Nagle's algorithm would delay small messages by a round trip.
+                let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
+                self.serve_connections(incoming, stop).await
+            }
+            Incoming::Connections(incoming) => self.serve_connections(incoming, stop).await,
+        }
+    }
+
+    /// Serves the connections of `incoming`, which need not be TCP, until `stop` completes or `incoming` ends. Then
+    /// shuts down as [`BoundServer::serve_until`] does.
+    ///
+    /// # Errors
+    ///
+    /// If the server fails.
+    pub async fn serve_connections<C, E>(
+        self,
+        incoming: impl Stream<Item = Result<C, E>> + Send,
+        stop: impl Future<Output = ()> + Send,
+    ) -> Result<(), ServerError>
+    where
+        C: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
+        C::ConnectInfo: Clone + Send + Sync + 'static,
+        E: Into<Box<dyn std::error::Error + Send + Sync>>,
+    {
+        #[cfg(feature = "_tls-any")]
+        let tls = self.tls.clone();
+        let incoming = incoming.map(|accepted| {
+            let connection = accepted.map_err(Into::into)?;
+            #[cfg(feature = "_tls-any")]
+            if let Some(credentials) = &tls {
+                return Ok(AcceptedConnection::encrypted(connection, credentials));
+            }
+            Ok(AcceptedConnection::plain(connection))
+        });
+        self.serve_all(incoming.boxed(), stop.boxed()).await
+    }
+
+    /// Also serves the connections of the process to itself.
+    async fn serve_all(
+        self,
+        incoming: BoxStream<'_, Result<AcceptedConnection, AcceptError>>,
+        stop: BoxFuture<'_, ()>,
+    ) -> Result<(), ServerError> {
+        let standard = self.standard;
+        let router = standard.add_to(self.router)?;
+        let closing = Closing {
+            close: CancellationToken::new(),
+            stopping: CancellationToken::new(),
+            handshake_timeout: self.handshake_timeout,
+            stall_timeout: router.stall_timeout(),
+            grace: self.grace,
+        };
+        // No connection outlives this future, however it ends.
+        let close = closing.close.clone().drop_guard();
+        let stopping = closing.stopping.clone();
+        let incoming = accepting(incoming, self.max_connections)
+            .map(|accepted| accepted.map(|(connection, place)| (connection, Some(place))));
+        let pipes = iter(self.pipes).flat_map(UnboundedReceiverStream::new);
+        let pipes = pipes.map(|pipe| {
+            let within_process = AcceptedConnection::new(pipe, |extensions| {
+                extensions.insert(InProcess);
+            });
+            Ok((within_process, None))
+        });
+        let connections = select(incoming, pipes).map(|accepted| {
+            accepted.map(|(connection, place)| Closable::new(connection, place, closing.clone()))
+        });
+        // After the last connection, tonic would wait for `stop` no more.
+        let no_more = CancellationToken::new();
+        let connections = connections.chain(poll_fn(|_| {
+            no_more.cancel();
+            Poll::Pending
+        }));
+        let streams = router.stop().clone();
+        let stop = async {
+            no_more.run_until_cancelled(stop).await;
+            standard.stop();
+            streams.cancel();
+            stopping.cancel();
+        };
+        let mut server = self
+            .transport
+            .layer(MapRequestLayer::new(ConnectionInfo::reveal));
+        let handlers = router.handlers().clone();
+        let server = server.add_routes(router.into_routes());
+        let drained = async {
+            server
+                .serve_with_incoming_shutdown(connections, stop)
+                .await?;
+            // A handler outlives its connection if the caller has left.
+            handlers.close();
+            handlers.wait().await;
+            Ok::<_, ServerError>(())
+        };
+        let late = async {
+            stopping.cancelled().await;
+            tokio::time::sleep(self.grace).await;
+        };
+        tokio::select! {
+            biased;
+            drained = drained => drained?,
+            () = late => {}
+        }
+        drop(close);
+        Ok(())
+    }
+}

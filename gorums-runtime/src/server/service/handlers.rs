@@ -1,0 +1,292 @@
+//! The handlers of a service's methods.
+
+use std::collections::HashMap;
+use std::fmt;
+use std::sync::Arc;
+
+use futures::{FutureExt, TryFutureExt};
+use prost::Message;
+use tonic::{Status, Streaming};
+
+use super::groups::{Groups, Replicas};
+use crate::observe::telemetry::handler_failed;
+use crate::rpc::{AnyMessage, Method, MethodDescriptor};
+use crate::server::grpc::PlainHandler;
+use crate::server::handler::{Context, ReplySink, guarded, within, within_of_stream};
+use crate::server::request::decode_at_once;
+use crate::server::stream::{Answering, no_reply, reply, with_many, with_one};
+use crate::wire::RpcStatus;
+
+/// The handlers of plain gRPC calls, by path.
+pub(crate) type PlainHandlers = HashMap<&'static str, (&'static MethodDescriptor, PlainHandler)>;
+
+/// The handlers of calls on node streams.
+pub(crate) type StreamHandlers = Vec<(&'static MethodDescriptor, Arc<Answering>)>;
+
+/// The functions of a replica `T` that handle the methods of a service. Generated code builds it.
+pub struct Handlers<T> {
+    replicas: Replicas<T>,
+    plain: PlainHandlers,
+    on_stream: StreamHandlers,
+}
+
+impl<T: Send + Sync + 'static> Handlers<T> {
+    /// Creates the handlers of `replica`; none yet.
+    pub fn new(replica: Arc<T>) -> Self {
+        Self::of(Replicas::One(replica))
+    }
+
+    /// Creates the handlers of the replicas of `groups`; none yet.
+    pub(crate) fn of_groups(groups: Groups<T>) -> Self {
+        Self::of(Replicas::Groups(groups))
+    }
+
+    fn of(replicas: Replicas<T>) -> Self {
+        Self {
+            replicas,
+            plain: HashMap::new(),
+            on_stream: Vec::new(),
+        }
+    }
+
+    /// Handles a method with one request and one reply.
+    pub fn unary<M, F>(&mut self, _: M, function: F) -> &mut Self
+    where
+        M: Method,
+        F: for<'a> Function<'a, T, (M::Request,), Output = Result<M::Reply, Status>>,
+    {
+        let replicas = self.replicas.clone();
+        let handler = move |context, request| {
+            handle(replicas.clone(), context, function, (request,), reported)
+        };
+        self.streamed::<M>(with_one::<M, _, _>(handler.clone(), reply))
+            .one_request::<M, M::Reply, _>(handler, |reply| reply)
+    }
+
+    /// Handles a one-way method with one request.
+    pub fn one_way<M, F>(&mut self, _: M, function: F) -> &mut Self
+    where
+        M: Method,
+        F: for<'a> Function<'a, T, (M::Request,), Output = ()>,
+    {
+        let replicas = self.replicas.clone();
+        let handler =
+            move |context, request| handle(replicas.clone(), context, function, (request,), Ok);
+        self.streamed::<M>(with_one::<M, _, _>(handler.clone(), no_reply))
+            // gRPC requires a reply: an empty message.
+            .one_request::<M, (), _>(handler, |()| M::Reply::default())
+    }
+
+    /// Handles a one-way method with a stream of requests: each is a call of its own, and one is handled after the
+    /// other.
+    pub fn one_way_stream<M, F>(&mut self, _: M, function: F) -> &mut Self
+    where
+        M: Method,
+        F: for<'a> Function<'a, T, (M::Request,), Output = ()>,
+    {
+        let replicas = self.replicas.clone();
+        let handler =
+            move |context, request| handle(replicas.clone(), context, function, (request,), Ok);
+        let answering = with_one::<M, _, _>(handler.clone(), no_reply);
+        let upload =
+            PlainHandler::OneWayStream(Arc::new(move |context, input, interceptors, failures| {
+                let (handler, interceptors) = (handler.clone(), interceptors.cloned());
+                async move {
+                    let mut requests = input.decode::<M>();
+                    while let Some(request) = requests.message().await? {
+                        let (interceptors, context) = (interceptors.as_ref(), context.clone());
+                        let handling =
+                            within::<M, (), _>(interceptors, context, Ok(request), handler.clone());
+                        // A handler that panics, or a message that is refused, must not lose the requests after it.
+                        if let Err(status) = guarded(&M::DESCRIPTOR, handling).await
+                            && let Some(failures) = &failures
+                        {
+                            // This fails only if the stream has ended, which the client reports.
+                            let _ = failures.send(RpcStatus::of(&status)).await;
+                        }
+                    }
+                    Ok(AnyMessage::new(M::Reply::default()))
+                }
+                .boxed()
+            }));
+        self.streamed::<M>(answering).plain::<M>(upload)
+    }
+
+    /// Handles a method with one request and a stream of replies.
+    pub fn server_streaming<M, F>(&mut self, _: M, function: F) -> &mut Self
+    where
+        M: Method,
+        F: for<'a> Function<'a, T, (M::Request, ReplySink<M::Reply>), Output = Result<(), Status>>,
+    {
+        let replicas = self.replicas.clone();
+        let handler = move |context, request, replies| {
+            handle(
+                replicas.clone(),
+                context,
+                function,
+                (request, replies),
+                reported,
+            )
+        };
+        let answering = with_many::<M, _>(handler.clone());
+        let plain =
+            PlainHandler::ServerStreaming(Arc::new(move |context, input, interceptors, sink| {
+                let handler = handler.clone();
+                let handler = move |context, request| handler(context, request, sink.into());
+                within::<M, (), _>(interceptors, context, decode_at_once::<M>(input), handler)
+            }));
+        self.streamed::<M>(answering).plain::<M>(plain)
+    }
+
+    /// Handles a method with a stream of requests and one reply.
+    pub fn client_streaming<M, F>(&mut self, _: M, function: F) -> &mut Self
+    where
+        M: Method,
+        F: for<'a> Function<'a, T, (Streaming<M::Request>,), Output = Result<M::Reply, Status>>,
+    {
+        let replicas = self.replicas.clone();
+        self.plain::<M>(PlainHandler::ClientStreaming(Arc::new(
+            move |context, input, interceptors| {
+                let (replicas, requests) = (replicas.clone(), input.decode::<M>());
+                let handler =
+                    move |context| handle(replicas, context, function, (requests,), reported);
+                let handling = within_of_stream(interceptors, context, handler);
+                handling.map_ok(AnyMessage::new).boxed()
+            },
+        )))
+    }
+
+    /// Handles a method with streams of requests and replies.
+    pub fn bidirectional<M, F>(&mut self, _: M, function: F) -> &mut Self
+    where
+        M: Method,
+        F: for<'a> Function<
+                'a,
+                T,
+                (Streaming<M::Request>, ReplySink<M::Reply>),
+                Output = Result<(), Status>,
+            >,
+    {
+        let replicas = self.replicas.clone();
+        self.plain::<M>(PlainHandler::Bidirectional(Arc::new(
+            move |context, input, interceptors, sink| {
+                let (replicas, arguments) = (replicas.clone(), (input.decode::<M>(), sink.into()));
+                let handler =
+                    move |context| handle(replicas, context, function, arguments, reported);
+                within_of_stream(interceptors, context, handler)
+            },
+        )))
+    }
+
+    /// Returns the handlers, for both transports.
+    pub(crate) fn into_parts(self) -> (PlainHandlers, StreamHandlers) {
+        (self.plain, self.on_stream)
+    }
+
+    fn streamed<M: Method>(&mut self, answering: Arc<Answering>) -> &mut Self {
+        self.on_stream.push((&M::DESCRIPTOR, answering));
+        self
+    }
+
+    /// Answers plain gRPC calls with one request by what `reply` makes of the outcome of `handler`.
+    fn one_request<M, R, Fut>(
+        &mut self,
+        handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
+        reply: fn(R) -> M::Reply,
+    ) -> &mut Self
+    where
+        M: Method,
+        R: Message + 'static,
+        Fut: Future<Output = Result<R, Status>> + Send + 'static,
+    {
+        self.plain::<M>(PlainHandler::Unary(Arc::new(
+            move |context, input, interceptors| {
+                let request = decode_at_once::<M>(input);
+                let handling = within::<M, R, _>(interceptors, context, request, handler.clone());
+                handling
+                    .map_ok(move |it| AnyMessage::new(reply(it)))
+                    .boxed()
+            },
+        )))
+    }
+
+    fn plain<M: Method>(&mut self, handler: PlainHandler) -> &mut Self {
+        self.plain
+            .insert(M::DESCRIPTOR.path(), (&M::DESCRIPTOR, handler));
+        self
+    }
+}
+
+/// Handles a call by `function` of the replica that it is for. `outcome` makes the call's outcome of what that returns.
+fn handle<T, A, O, R>(
+    replicas: Replicas<T>,
+    context: Context,
+    function: impl for<'a> Function<'a, T, A, Output = O>,
+    arguments: A,
+    outcome: impl FnOnce(O) -> Result<R, Status> + Send + 'static,
+) -> impl Future<Output = Result<R, Status>> + Send + 'static
+where
+    T: Send + Sync + 'static,
+    A: Send + 'static,
+    O: 'static,
+    R: 'static,
+{
+    let call = context.clone();
+    call.serve(async move {
+        let replica = replicas.of(&context)?;
+        outcome(function.call(&*replica, &context, arguments).await)
+    })
+}
+
+/// Reports a call that has failed.
+fn reported<R>(outcome: Result<R, Status>) -> Result<R, Status> {
+    outcome.inspect_err(handler_failed)
+}
+
+impl<T> fmt::Debug for Handlers<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Handlers").field(&self.plain.keys()).finish()
+    }
+}
+
+/// A function of a replica trait that takes the context and `Arguments`: the request `(request,)`, or `(request, replies)` with a
+/// sink for the replies.
+///
+/// Every such function implements it, so that generated code can refer to it as `T::read`.
+pub trait Function<'a, T: 'a, Arguments>: Copy + Send + Sync + 'static {
+    /// The output of its future.
+    type Output;
+    /// The future that it returns.
+    type Future: Future<Output = Self::Output> + Send;
+
+    /// Calls it on `replica`.
+    fn call(self, replica: &'a T, context: &'a Context, arguments: Arguments) -> Self::Future;
+}
+
+impl<'a, T: 'a, Input, F, Fut> Function<'a, T, (Input,)> for F
+where
+    F: Fn(&'a T, &'a Context, Input) -> Fut + Copy + Send + Sync + 'static,
+    Fut: Future + Send,
+{
+    type Output = Fut::Output;
+    type Future = Fut;
+
+    #[inline]
+    fn call(self, replica: &'a T, context: &'a Context, (input,): (Input,)) -> Fut {
+        self(replica, context, input)
+    }
+}
+
+impl<'a, T: 'a, Input, Sink, F, Fut> Function<'a, T, (Input, Sink)> for F
+where
+    F: Fn(&'a T, &'a Context, Input, Sink) -> Fut + Copy + Send + Sync + 'static,
+    Fut: Future + Send,
+{
+    type Output = Fut::Output;
+    type Future = Fut;
+
+    #[inline]
+    fn call(self, replica: &'a T, context: &'a Context, (input, sink): (Input, Sink)) -> Fut {
+        self(replica, context, input, sink)
+    }
+}

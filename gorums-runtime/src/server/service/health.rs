@@ -1,0 +1,217 @@
+//! What a server reports of its health.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::convert::Infallible;
+use std::task::{Context, Poll};
+
+use futures::future::BoxFuture;
+use futures::stream::{BoxStream, unfold};
+use futures::{FutureExt, StreamExt};
+use tokio::sync::watch;
+use tonic::body::Body;
+use tonic::server::{Grpc, NamedService};
+use tonic::{Request, Response, Status};
+use tonic_health::pb::health_check_response::ServingStatus;
+use tonic_health::pb::health_server::{self, HealthServer};
+use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
+use tonic_prost::ProstCodec;
+
+use super::replica::ServiceName;
+use crate::util::debug_fields;
+
+/// The path of the method of which `tonic-health` has no code yet.
+const LIST: &str = "/grpc.health.v1.Health/List";
+
+/// How many bytes a request may have. It names a service: an error repeats the name, and who watches keeps it here.
+const MOST: usize = 2 * 1024;
+
+/// What a server's health service reports: whether the server, and each of its services, is ready for calls. Clones
+/// share it.
+///
+/// Everything is ready until [`set_ready`](Self::set_ready) says otherwise, and nothing once the server shuts down. It
+/// only informs those who ask, such as load balancers and Kubernetes: calls are served all the same.
+///
+/// ```no_run
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # async fn load() {}
+/// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), gorums_runtime::errors::ServerError> {
+/// use gorums_runtime::Server;
+/// use gorums_runtime::server::Health;
+/// use register::register_gorums::RegisterReplicaServer;
+///
+/// let health = Health::new();
+/// health.set_ready(false).await;
+/// let server = Server::new(RegisterReplicaServer::new(replica)).health(&health);
+/// let running = server.bind("10.0.0.1:4000").await?.start();
+/// load().await;
+/// health.set_ready(true).await;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Default)]
+pub struct Health {
+    state: watch::Sender<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The services that are served. The empty name, which stands for the whole server, is not among them.
+    names: BTreeSet<&'static str>,
+    /// Whether the whole server is not ready.
+    unready: bool,
+    /// The services that are not ready by themselves.
+    unready_services: HashSet<&'static str>,
+    stopped: bool,
+}
+
+impl State {
+    /// What is reported of the service with this name.
+    fn of(&self, name: &str) -> ServingStatus {
+        let is_unready = self.unready || self.stopped || self.unready_services.contains(name);
+        match is_unready {
+            _ if !name.is_empty() && !self.names.contains(name) => ServingStatus::ServiceUnknown,
+            true => ServingStatus::NotServing,
+            false => ServingStatus::Serving,
+        }
+    }
+}
+
+impl Health {
+    /// Creates the health of a server that is ready.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets whether the server is ready. While it is not, none of its services is.
+    pub async fn set_ready(&self, ready: bool) {
+        self.state.send_modify(|state| state.unready = !ready);
+    }
+
+    /// Sets whether the service `S` is ready, such as `RegisterService`.
+    pub async fn set_service_ready<S: ServiceName>(&self, ready: bool) {
+        self.state.send_modify(|state| match ready {
+            true => drop(state.unready_services.remove(S::NAME)),
+            false => drop(state.unready_services.insert(S::NAME)),
+        });
+    }
+
+    /// Reports on these services, too.
+    pub(crate) fn serve(&self, names: impl IntoIterator<Item = &'static str>) {
+        self.state.send_modify(|state| {
+            state.names.extend(names);
+            state.stopped = false;
+        });
+    }
+
+    /// Reports the server, which shuts down, as not ready from now on.
+    pub(crate) fn stop(&self) {
+        self.state.send_modify(|state| state.stopped = true);
+    }
+
+    /// The gRPC service that reports it.
+    pub(crate) fn service(&self) -> HealthService {
+        HealthService(self.clone())
+    }
+}
+
+fn response(status: ServingStatus) -> HealthCheckResponse {
+    HealthCheckResponse {
+        status: status.into(),
+    }
+}
+
+/// The methods of which `tonic-health` has the code.
+#[derive(Debug)]
+struct Checks(Health);
+
+#[tonic::async_trait]
+impl health_server::Health for Checks {
+    async fn check(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<HealthCheckResponse>, Status> {
+        let name = request.into_inner().service;
+        match self.0.state.borrow().of(&name) {
+            ServingStatus::ServiceUnknown => {
+                let text = format!("there is no service {name:?} here");
+                Err(Status::not_found(text))
+            }
+            status => Ok(Response::new(response(status))),
+        }
+    }
+
+    type WatchStream = BoxStream<'static, Result<HealthCheckResponse, Status>>;
+
+    /// Reports each change, and ends with the server. A service may become known later.
+    async fn watch(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<Self::WatchStream>, Status> {
+        let name = request.into_inner().service;
+        let begun = (self.0.state.subscribe(), None);
+        let changes = unfold(begun, move |(mut states, mut last)| {
+            let name = name.clone();
+            async move {
+                loop {
+                    let (now, is_last) = {
+                        let state = states.borrow_and_update();
+                        (state.of(&name), state.stopped)
+                    };
+                    if last.replace(now) != Some(now) {
+                        return Some((Ok(response(now)), (states, last)));
+                    }
+                    if is_last {
+                        return None;
+                    }
+                    states.changed().await.ok()?;
+                }
+            }
+        });
+        Ok(Response::new(changes.boxed()))
+    }
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct HealthListRequest {}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct HealthListResponse {
+    #[prost(map = "string, message", tag = "1")]
+    statuses: HashMap<String, HealthCheckResponse>,
+}
+
+/// gRPC's health service, with all its methods.
+#[derive(Clone, Debug)]
+pub(crate) struct HealthService(Health);
+
+impl NamedService for HealthService {
+    const NAME: &'static str = <HealthServer<Checks> as NamedService>::NAME;
+}
+
+impl tower::Service<http::Request<Body>> for HealthService {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        let health = self.0.clone();
+        if request.uri().path() != LIST {
+            let checks = HealthServer::new(Checks(health));
+            return checks.max_decoding_message_size(MOST).call(request);
+        }
+        let list = tower::service_fn(move |_: Request<HealthListRequest>| {
+            let state = health.state.borrow();
+            let names = std::iter::once("").chain(state.names.iter().copied());
+            let statuses = names.map(|name| (name.to_owned(), response(state.of(name))));
+            let statuses = statuses.collect();
+            std::future::ready(Ok(Response::new(HealthListResponse { statuses })))
+        });
+        async move { Ok(Grpc::new(ProstCodec::default()).unary(list, request).await) }.boxed()
+    }
+}
+
+debug_fields!(Health, |_| {});

@@ -1,0 +1,17 @@
+//! Turns replicas into gRPC services, and routes calls to them.
+
+mod groups;
+mod handlers;
+#[cfg(feature = "health")]
+mod health;
+mod replica;
+mod router;
+mod shutdown;
+
+pub use groups::Groups;
+pub use handlers::Handlers;
+#[cfg(feature = "health")]
+pub use health::Health;
+pub use replica::{ReplicaServer, Serve, ServiceName};
+pub use router::{Router, Servable};
+pub use shutdown::StreamShutdown;

@@ -1,0 +1,239 @@
+//! Turns a replica into a gRPC service.
+
+use std::convert::Infallible;
+use std::future::ready;
+use std::marker::PhantomData;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use tonic::body::Body;
+use tonic::server::NamedService;
+use tonic::{Code, Status};
+
+use super::groups::Groups;
+use super::handlers::{Handlers, PlainHandlers};
+use crate::observe::metrics::HandlerMeter;
+use crate::rpc::{MessageSize, MethodDescriptor, status};
+use crate::server::grpc::{ServiceOptions, pace};
+use crate::server::handler::{Context, Interceptors, Terms, UNKNOWN};
+use crate::server::peer::address;
+use crate::server::stream::Answering;
+use crate::util::debug_fields;
+
+/// A service, as a type. Generated code implements it.
+pub trait ServiceName: 'static {
+    /// The service's full name, such as `register.Register`.
+    const NAME: &'static str;
+}
+
+/// How a replica `T` handles a service. Generated code implements it for every `T` that implements the service's
+/// replica trait.
+pub trait Serve<T>: ServiceName {
+    /// Adds the functions of the replica trait to `handlers`.
+    fn add_handlers(handlers: &mut Handlers<T>);
+}
+
+/// A replica as a gRPC service. A [`Router`](crate::server::Router) serves it over both transports; a tonic server of
+/// your own serves it over plain gRPC only.
+///
+/// Generated code defines an alias of it for each service, such as `RegisterReplicaServer`.
+///
+/// ```no_run
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), Box<dyn std::error::Error>> {
+/// use register::register_gorums::RegisterReplicaServer;
+///
+/// tonic::transport::Server::builder()
+///     .add_service(RegisterReplicaServer::new(replica))
+///     .serve("127.0.0.1:4000".parse()?)
+///     .await?;
+/// # Ok(())
+/// # }
+/// ```
+pub struct ReplicaServer<S> {
+    /// The service without its type.
+    pub(crate) handling: Replica,
+    _service: PhantomData<fn() -> S>,
+}
+
+/// A service without its type, so that what is around it is compiled once for all services.
+#[derive(Clone)]
+pub(crate) struct Replica {
+    plain: Arc<PlainHandlers>,
+    pub(super) on_stream: Arc<[(&'static MethodDescriptor, Arc<Answering>)]>,
+    pub(crate) messages: ServiceOptions,
+    /// Those of the router that serves it, if one does.
+    pub(crate) terms: Arc<Terms>,
+}
+
+impl<S> ReplicaServer<S> {
+    /// Creates the service `S`, whose calls `replica` handles.
+    pub fn new<T>(replica: T) -> Self
+    where
+        S: Serve<T>,
+        T: Send + Sync + 'static,
+    {
+        Self::shared(Arc::new(replica))
+    }
+
+    /// Like [`new`](Self::new), for a replica that is used elsewhere, too.
+    pub fn shared<T>(replica: Arc<T>) -> Self
+    where
+        S: Serve<T>,
+        T: Send + Sync + 'static,
+    {
+        Self::of(Handlers::new(replica))
+    }
+
+    /// Creates the service `S` for several groups, each of which has a replica of its own; see [`Groups`].
+    pub fn groups<T>(groups: &Groups<T>) -> Self
+    where
+        S: Serve<T>,
+        T: Send + Sync + 'static,
+    {
+        Self::of(Handlers::of_groups(groups.clone()))
+    }
+
+    fn of<T>(mut handlers: Handlers<T>) -> Self
+    where
+        S: Serve<T>,
+        T: Send + Sync + 'static,
+    {
+        S::add_handlers(&mut handlers);
+        let (plain, on_stream) = handlers.into_parts();
+        let handling = Replica {
+            plain: Arc::new(plain),
+            on_stream: on_stream.into(),
+            messages: ServiceOptions::default(),
+            terms: Arc::default(),
+        };
+        Self {
+            handling,
+            _service: PhantomData,
+        }
+    }
+
+    /// Limits how long a handler may take, on both transports; there is no limit by default. When the time is up, the
+    /// caller gets `DeadlineExceeded`, if it waits for a reply, and the handler's [`Context`] is
+    /// cancelled. The handler still runs to its end. On a node stream, the client's next request waits for it.
+    ///
+    /// ```
+    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+    /// # fn example(replica: impl register::register_gorums::RegisterReplica) {
+    /// use std::time::Duration;
+    ///
+    /// use register::register_gorums::RegisterReplicaServer;
+    ///
+    /// let service = RegisterReplicaServer::new(replica).timeout(Duration::from_secs(5));
+    /// # }
+    /// ```
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.handling.messages.timeout = Some(timeout);
+        self
+    }
+
+    /// Accepts requests that are compressed with `encoding`, and with the encodings of earlier calls of this method.
+    /// Other compressed requests get `Unimplemented`; by default all of them do. Needs the crate's feature `gzip` or
+    /// `zstd`.
+    #[cfg(any(feature = "gzip", feature = "zstd"))]
+    pub fn accept_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
+        self.handling.messages.accept_compressed.enable(encoding);
+        self
+    }
+
+    /// Compresses replies with `encoding` for clients that accept it. By default replies are not compressed. Needs the
+    /// crate's feature `gzip` or `zstd`.
+    #[cfg(any(feature = "gzip", feature = "zstd"))]
+    pub fn send_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
+        self.handling.messages.send_compressed.enable(encoding);
+        self
+    }
+}
+
+impl Replica {
+    pub(crate) fn answer(
+        &self,
+        request: http::Request<Body>,
+    ) -> BoxFuture<'static, Result<http::Response<Body>, Infallible>> {
+        let (mut head, body) = request.into_parts();
+        let members = &self.terms.members;
+        if let Err(status) = members.identify(&head.headers, &mut head.extensions) {
+            return ready(Ok(status.into_http())).boxed();
+        }
+        let peer = address(&head.extensions);
+        let request = http::Request::from_parts(head, body);
+        let Some((method, handler)) = self.plain.get(request.uri().path()) else {
+            return self.refuse(request).map(Ok).boxed();
+        };
+        let terms = Arc::clone(&self.terms);
+        let answer = handler.answer(method, request, self.messages, &terms);
+        Box::pin(async move {
+            let answer = name_limit(answer.await, terms.max_message_size);
+            let mut response = pace(&terms, peer, answer);
+            terms.members.introduce(response.headers_mut());
+            terms.instance.add_to(response.headers_mut());
+            Ok(response)
+        })
+    }
+
+    /// Refuses a call of an unknown method.
+    fn refuse(
+        &self,
+        request: http::Request<Body>,
+    ) -> impl Future<Output = http::Response<Body>> + use<> {
+        self.terms.meter.refuse_unknown();
+        let name = request.uri().path().trim_start_matches('/').to_owned();
+        let refusal = Status::unimplemented(format!("there is no method {name} here"));
+        let request = tonic::Request::from_http(request);
+        // `refuse_unknown` has counted it.
+        let (context, _) = Context::of(&UNKNOWN, request, None, None, &HandlerMeter::default());
+        let interceptors = self.terms.interceptors.clone();
+        Interceptors::refuse(interceptors, context, name, refusal)
+            .map(|status| status::sendable(status).into_http())
+    }
+}
+
+impl<S: ServiceName> NamedService for ReplicaServer<S> {
+    const NAME: &'static str = S::NAME;
+}
+
+impl<S> tower::Service<http::Request<Body>> for ReplicaServer<S> {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut std::task::Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        self.handling.answer(request)
+    }
+}
+
+/// Says of the answer to a request that tonic found too large whose limit it is.
+fn name_limit(answer: http::Response<Body>, limit: MessageSize) -> http::Response<Body> {
+    match status::failure(answer.headers()) {
+        Some(status) if matches!(status.code(), Code::OutOfRange | Code::ResourceExhausted) => {
+            limit.name(status, "request").into_http()
+        }
+        _ => answer,
+    }
+}
+
+impl<S> Clone for ReplicaServer<S> {
+    fn clone(&self) -> Self {
+        Self {
+            handling: self.handling.clone(),
+            _service: PhantomData,
+        }
+    }
+}
+
+debug_fields!([S: ServiceName] ReplicaServer<S>, |it| {
+    service: S::NAME,
+    messages: it.handling.messages,
+});

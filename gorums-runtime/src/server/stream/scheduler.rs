@@ -1,0 +1,494 @@
+//! Starts the handlers of one stream in order, and polls the released ones.
+
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{self, Poll, Waker};
+
+use futures::future::BoxFuture;
+use tonic::Status;
+
+use super::backlog::Backlog;
+use super::dispatch::{Call, Handling};
+use super::head_of_line::HeldTurn;
+use super::ordering::Turn;
+use crate::client::nested::KeptTurn;
+use crate::observe::metrics::HandlerBurst;
+use crate::rpc::MethodDescriptor;
+use crate::server::handler::{Context, Framing, Watch, reply, watched};
+use crate::server::limits::{Counted, StreamLimits};
+use crate::util::{Mutex, Panicked, guard};
+use crate::wire::{Frame, Queue};
+
+/// The unanswered requests of a stream.
+#[derive(Default)]
+pub(super) struct Work {
+    /// The requests that wait for their turn.
+    pub(super) backlog: Backlog,
+    /// The call whose turn it is.
+    current: Option<Begun>,
+    held_turn: HeldTurn,
+    pub(super) watch: Watch,
+    /// What handles it, and the index of its method. It stays for the next call, which usually is of the same method.
+    handling: Option<(usize, Pin<Box<dyn Handling>>)>,
+    /// The memory for the replies.
+    reply: Frame,
+    /// The memory for the next call's context.
+    pub(super) spare_context: Option<Context>,
+    released: ReleasedHandlers,
+    /// An upper bound on `released.len()`. Handlers end on other threads, and the decisions to wait and to be woken
+    /// must be based on the same count.
+    running: usize,
+    /// Pending while an older stream of the client has requests to start. Requests wait in the backlog meanwhile.
+    next_turn: Option<BoxFuture<'static, Turn>>,
+    /// The stream's turn among those of its client, if the client names itself.
+    turn: Option<Turn>,
+    /// The index of the method that the last request called.
+    pub(super) last_method: usize,
+    /// Whether the client sends no more requests, but may have to reply to calls of the server.
+    pub(super) is_last: bool,
+    /// Whether the client has half-closed the stream.
+    pub(super) closed: bool,
+    /// Whether new requests are rejected. The stream is still read, for cancellations and replies to reverse calls.
+    pub(super) is_rejecting: bool,
+    pub(super) burst: HandlerBurst,
+    /// How many requests wait, as far as the metrics know.
+    pub(super) noted: usize,
+}
+
+/// A call whose handler has begun.
+struct Begun {
+    framing: Framing,
+    context: Context,
+}
+
+impl Begun {
+    /// Polls the handler, which has long kept its turn. Calls of a member to itself learn of it: they may wait behind it.
+    #[cold]
+    fn poll_long<T>(&self, poll: impl FnOnce() -> T) -> T {
+        match self.context.peer() {
+            Some(caller) => KeptTurn {
+                caller,
+                number: self.framing.number,
+            }
+            .poll(poll),
+            None => poll(),
+        }
+    }
+
+    /// Sends the handler's last message to its caller, if there is one and the caller has not given up.
+    ///
+    /// # Errors
+    ///
+    /// If there is not even room to say that there is no room.
+    #[inline]
+    fn answer(&self, answer: &Frame, queue: &Queue) -> Result<(), Status> {
+        if answer.as_slice().is_empty() || self.context.is_abandoned() {
+            return Ok(());
+        }
+        reply(queue, answer).or_else(|status| self.framing.refuse(&status, queue))
+    }
+}
+
+impl Work {
+    /// No requests yet. Those that wait will be `counted` among those of the stream's peer.
+    pub(super) fn new(limits: StreamLimits, counted: Counted) -> Self {
+        Self {
+            backlog: Backlog::new(limits, counted),
+            ..Self::default()
+        }
+    }
+
+    /// Starts no handler until `turn` completes.
+    pub(super) fn wait_for_turn(&mut self, turn: BoxFuture<'static, Turn>) {
+        self.next_turn = Some(turn);
+    }
+
+    /// Catches up with other tasks: released handlers and the client's older streams.
+    #[inline]
+    pub(super) fn refresh(&mut self, cx: &mut task::Context<'_>) {
+        self.running = self.released.len();
+        if let Some(next_turn) = &mut self.next_turn
+            && let Poll::Ready(turn) = next_turn.as_mut().poll(cx)
+        {
+            (self.turn, self.next_turn) = (Some(turn), None);
+        }
+    }
+
+    /// Gives a call of the method with this index its turn: its handler begins. If that panics, no call has the turn.
+    #[inline]
+    pub(super) fn begin(
+        &mut self,
+        index: usize,
+        answering: impl FnOnce() -> Pin<Box<dyn Handling>>,
+        call: Call<'_>,
+    ) -> Result<(), Panicked> {
+        let (framing, context) = (call.framing, call.context.clone());
+        let last = self.handling.take().filter(|(of, _)| *of == index);
+        guard(|| {
+            let (_, handling) = self
+                .handling
+                .insert(last.unwrap_or_else(|| (index, answering())));
+            handling.as_mut().begin(call);
+        })
+        .inspect_err(|_| self.handling = None)?;
+        self.current = Some(Begun { framing, context });
+        self.held_turn.pass();
+        Ok(())
+    }
+
+    /// Ready when the handler whose turn it is has returned or was released. What it returns is enqueued in `queue`.
+    #[inline]
+    pub(super) fn poll_handlers(
+        &mut self,
+        queue: &Arc<Queue>,
+        cx: &mut task::Context<'_>,
+    ) -> Poll<Result<(), Status>> {
+        if let Some(begun) = &self.current
+            && let Some((_, handling)) = &mut self.handling
+        {
+            let (handling, answer) = (handling.as_mut(), &mut self.reply);
+            let polled = match self.held_turn.is_reported() {
+                false => handling.poll(cx, answer),
+                true => begun.poll_long(|| handling.poll(cx, answer)),
+            };
+            self.watch.note(begun.context.method());
+            if polled.is_ready() {
+                let sent = begun.answer(answer, queue);
+                answer.clear();
+                let context = self.current.take().map(|begun| begun.context);
+                self.spare_context = context.and_then(Context::recycle);
+                return Poll::Ready(sent);
+            }
+            let may_release = self.running + 1 < self.backlog.most_handlers();
+            if may_release && begun.context.poll_released(cx).is_ready() {
+                self.release(queue);
+                return Poll::Ready(Ok(()));
+            }
+        }
+        Poll::Pending
+    }
+
+    /// Ready when enough released handlers have ended for the stream to go on, if it waits for that.
+    ///
+    /// # Errors
+    ///
+    /// If there was no room for the answer of one, and not even to say so.
+    pub(super) fn poll_released(&self, cx: &task::Context<'_>) -> Poll<Result<(), Status>> {
+        let current = usize::from(self.current.is_some());
+        let most = self.backlog.most_handlers().saturating_sub(current);
+        let awaited = match self.running {
+            running if running >= most => most,
+            1.. if self.closed || self.is_rejecting => 1,
+            _ => 0,
+        };
+        self.released.poll_fewer(awaited, cx)
+    }
+
+    /// Looks, when the stream cannot go on, whether a handler keeps its turn for long while requests wait. Returns the call
+    /// of a handler that the client is to be told of, and the limit on handlers if it was released and waits only for that.
+    #[inline]
+    pub(super) fn watch_turn(
+        &mut self,
+        cx: &mut task::Context<'_>,
+    ) -> Option<(u64, &'static MethodDescriptor, Option<usize>)> {
+        let waiting = self.backlog.len();
+        let current = self.current.as_ref().filter(|_| waiting > 0);
+        let holder = current.map(|begun| &begun.context);
+        let is_told = self.held_turn.look(holder, waiting, cx);
+        let begun = current.filter(|_| is_told)?;
+        let is_released = begun.context.poll_released(cx).is_ready();
+        let limit = is_released.then(|| self.backlog.most_handlers());
+        Some((begun.framing.number, begun.context.method(), limit))
+    }
+
+    /// Whether another request may begin.
+    #[inline]
+    pub(super) fn has_turn(&self) -> bool {
+        self.current.is_none()
+            && self.next_turn.is_none()
+            && self.running < self.backlog.most_handlers()
+    }
+
+    /// Whether all requests are handled and no more can come.
+    #[inline]
+    pub(super) fn is_done(&self) -> bool {
+        (self.closed || self.is_rejecting)
+            && self.current.is_none()
+            && self.backlog.is_empty()
+            && self.running == 0
+    }
+
+    /// Lets the client's next stream have its turn, once this one has no more requests to begin.
+    #[inline]
+    pub(super) fn pass_turn(&mut self) {
+        let is_last = self.closed || self.is_last || self.is_rejecting;
+        if is_last && self.current.is_none() && self.backlog.is_empty() {
+            self.turn = None;
+        }
+    }
+
+    /// Lets the handler whose turn it is run concurrently with the next ones.
+    fn release(&mut self, queue: &Arc<Queue>) {
+        if let (Some(begun), Some((_, handling))) = (self.current.take(), self.handling.take()) {
+            let (number, queue) = (begun.framing.number, Arc::clone(queue));
+            let released = self.released.add(number, begun.context.clone());
+            self.running += 1;
+            tokio::spawn(async move {
+                let answer = run(handling, begun.context.method()).await;
+                released.end(begun.answer(&answer, &queue));
+            });
+        }
+    }
+
+    /// Cancels the client's calls with this number.
+    pub(super) fn cancel(&mut self, number: u64) {
+        let current = self.current.as_ref();
+        if let Some(begun) = current.filter(|begun| begun.framing.number == number) {
+            begun.context.abandon();
+        }
+        self.released.cancel(number);
+        self.backlog.withdraw(number);
+    }
+
+    /// Cancels the contexts of all running handlers, and drops the requests that wait.
+    pub(super) fn cancel_all(&mut self) {
+        (self.backlog, self.next_turn) = Default::default();
+        self.released.cancel_all();
+        if let Some(begun) = &self.current {
+            begun.context.abandon();
+        }
+    }
+
+    /// Waits for the handlers that still run after the stream has ended.
+    pub(super) async fn join(self) {
+        match (self.current, self.handling) {
+            (Some(begun), Some((_, handling))) => finish(handling, begun.context, self.turn).await,
+            _ => drop(self.turn),
+        }
+        while poll_fn(|cx| self.released.poll_fewer(1, cx)).await.is_err() {}
+    }
+}
+
+/// Runs a handler of `method` to its end. Returns the last message to its caller.
+async fn run(mut handling: Pin<Box<dyn Handling>>, method: &MethodDescriptor) -> Frame {
+    let mut answer = Frame::default();
+    poll_fn(|cx| watched(method, || handling.as_mut().poll(cx, &mut answer))).await;
+    answer
+}
+
+/// Lets a handler run to its end. The client's next stream gets its turn as soon as the next request would have.
+async fn finish(handling: Pin<Box<dyn Handling>>, context: Context, turn: Option<Turn>) {
+    let released = poll_fn(|cx| context.poll_released(cx));
+    let mut handling = pin!(run(handling, context.method()));
+    tokio::select! {
+        biased;
+        _ = &mut handling => return,
+        () = released => {}
+    }
+    drop(turn);
+    // Nobody waits for its outcome.
+    handling.await;
+}
+
+/// A stream's released handlers, which run concurrently, each in a task of its own. The stream is not woken for each that ends.
+#[derive(Default)]
+struct ReleasedHandlers(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    /// How many run. It changes with the lock only. One whose answer had no room counts until the stream has seen that, and so
+    /// does not end as if all were well.
+    running: AtomicUsize,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The contexts of those that can still be cancelled.
+    contexts: BTreeMap<HandlerId, Context>,
+    next: u64,
+    /// Why the stream has to end, if the answer of one had no room.
+    failure: Option<Status>,
+    stream: Option<Waker>,
+    /// The stream is woken once fewer than so many run.
+    awaited: usize,
+}
+
+/// The number of a handler's call, and that of the handler itself: the client chooses the former, and may use it twice at once.
+type HandlerId = (u64, u64);
+
+/// A released handler, for as long as it runs.
+struct ReleasedHandler {
+    shared: Arc<Shared>,
+    id: HandlerId,
+    /// How its answer was sent. `None`: not yet.
+    sent: Option<Result<(), Status>>,
+}
+
+impl ReleasedHandlers {
+    /// How many run.
+    #[inline]
+    fn len(&self) -> usize {
+        self.0.running.load(Ordering::Acquire)
+    }
+
+    /// Adds the handler of the call with this number.
+    fn add(&self, number: u64, context: Context) -> ReleasedHandler {
+        let mut state = self.0.state.lock();
+        let id = (number, state.next);
+        state.next += 1;
+        state.contexts.insert(id, context);
+        self.0.running.fetch_add(1, Ordering::Release);
+        ReleasedHandler {
+            shared: Arc::clone(&self.0),
+            id,
+            sent: None,
+        }
+    }
+
+    /// Cancels the handlers of all calls with this number, and forgets them, so that repeated cancellations cost
+    /// nothing.
+    fn cancel(&self, number: u64) {
+        let mut state = self.0.state.lock();
+        let ids: Vec<HandlerId> = state
+            .contexts
+            .range((number, 0)..=(number, u64::MAX))
+            .map(|(id, _)| *id)
+            .collect();
+        let contexts = ids.iter().filter_map(|id| state.contexts.remove(id));
+        let contexts: Vec<Context> = contexts.collect();
+        drop(state);
+        contexts.iter().for_each(Context::abandon);
+    }
+
+    /// Cancels all handlers.
+    fn cancel_all(&self) {
+        let contexts = std::mem::take(&mut self.0.state.lock().contexts);
+        contexts.values().for_each(Context::abandon);
+    }
+
+    /// Ready once fewer than `most` run, of which there were as many. With 0 it waits only for a failure.
+    ///
+    /// # Errors
+    ///
+    /// If there was no room for the answer of one.
+    fn poll_fewer(&self, most: usize, cx: &task::Context<'_>) -> Poll<Result<(), Status>> {
+        let mut state = self.0.state.lock();
+        if let Some(failure) = state.failure.take() {
+            self.0.running.fetch_sub(1, Ordering::Release);
+            return Poll::Ready(Err(failure));
+        }
+        if self.len() < most {
+            return Poll::Ready(Ok(()));
+        }
+        state.awaited = most;
+        match &mut state.stream {
+            Some(stream) => stream.clone_from(cx.waker()),
+            None => state.stream = Some(cx.waker().clone()),
+        }
+        Poll::Pending
+    }
+}
+
+impl ReleasedHandler {
+    /// Notes how its answer was sent.
+    fn end(mut self, sent: Result<(), Status>) {
+        self.sent = Some(sent);
+    }
+}
+
+impl Drop for ReleasedHandler {
+    fn drop(&mut self) {
+        let failure = match self.sent.take() {
+            Some(sent) => sent.err(),
+            None if std::thread::panicking() => {
+                Some(Status::internal("a handler's reply panicked"))
+            }
+            // The runtime is ending.
+            None => None,
+        };
+        let mut state = self.shared.state.lock();
+        let context = state.contexts.remove(&self.id);
+        // One failure is enough to end the stream.
+        let failure = failure.filter(|_| state.failure.is_none());
+        let is_awaited = match failure {
+            None => self.shared.running.fetch_sub(1, Ordering::Release) <= state.awaited,
+            Some(_) => {
+                state.failure = failure;
+                true
+            }
+        };
+        let stream = state.stream.take_if(|_| is_awaited);
+        drop(state);
+        // Dropped without the lock: it may have the last handle to what interceptors attached.
+        drop(context);
+        if let Some(stream) = stream {
+            stream.wake();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::Wake;
+
+    use tonic::{Code, Request};
+
+    use super::*;
+    use crate::observe::metrics::HandlerMeter;
+    use crate::server::handler::UNKNOWN;
+
+    /// Counts how often a task is woken.
+    #[derive(Default)]
+    struct Woken(AtomicUsize);
+
+    impl Wake for Woken {
+        fn wake(self: Arc<Self>) {
+            self.0.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    impl Woken {
+        fn count(&self) -> usize {
+            self.0.load(Ordering::Relaxed)
+        }
+    }
+
+    fn add(handlers: &ReleasedHandlers, number: u64) -> ReleasedHandler {
+        let request = Request::new(());
+        let (context, ()) = Context::of(&UNKNOWN, request, None, None, &HandlerMeter::default());
+        handlers.add(number, context)
+    }
+
+    #[test]
+    fn a_stream_is_woken_only_once_as_few_handlers_run_as_it_waits_for() {
+        let (handlers, woken) = (ReleasedHandlers::default(), Arc::<Woken>::default());
+        let waker = Waker::from(Arc::clone(&woken));
+        let cx = task::Context::from_waker(&waker);
+        let [first, second, third, _fourth] = [1, 2, 3, 4].map(|number| add(&handlers, number));
+        assert!(handlers.poll_fewer(0, &cx).is_pending());
+        first.end(Ok(()));
+        assert_eq!((handlers.len(), woken.count()), (3, 0));
+        assert!(handlers.poll_fewer(2, &cx).is_pending());
+        second.end(Ok(()));
+        assert_eq!((handlers.len(), woken.count()), (2, 0));
+        third.end(Ok(()));
+        assert_eq!((handlers.len(), woken.count()), (1, 1));
+        assert!(matches!(handlers.poll_fewer(2, &cx), Poll::Ready(Ok(()))));
+    }
+
+    #[test]
+    fn a_handler_whose_answer_had_no_room_counts_until_the_stream_has_seen_that() {
+        let handlers = ReleasedHandlers::default();
+        add(&handlers, 1).end(Err(Status::resource_exhausted("no room")));
+        assert_eq!(handlers.len(), 1);
+        let seen = handlers.poll_fewer(0, &task::Context::from_waker(Waker::noop()));
+        let Poll::Ready(Err(status)) = seen else {
+            panic!("the stream has to end: {seen:?}");
+        };
+        assert_eq!(status.code(), Code::ResourceExhausted);
+    }
+}

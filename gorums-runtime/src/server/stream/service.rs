@@ -1,0 +1,408 @@
+//! The gRPC service that accepts node streams.
+
+use std::convert::Infallible;
+use std::fmt;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use http::HeaderValue;
+use tokio::time::{Instant, timeout_at};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tonic::body::Body;
+use tonic::metadata::MetadataMap;
+use tonic::server::NamedService;
+use tonic::{Request, Status};
+
+use super::dispatch::{Answering, Methods};
+use super::keepalive::{self, KeepAlive};
+use super::ordering::{ClientName, NamedClients, StreamName};
+use super::response_body::{Outgoing, Outlet, ReplyBody};
+use super::session::Session;
+use crate::client::stream::{Carrier, ReverseServer, ReverseSession};
+#[cfg(feature = "metrics")]
+use crate::observe::metrics::{
+    Metrics, SERVER_STREAMS, SERVER_UNREAD, Samples, ServerMeter, Source,
+};
+use crate::rpc::{DYNAMIC, MethodDescriptor, NodeId, claimed_id};
+use crate::server::handler::Terms;
+#[cfg(feature = "metrics")]
+use crate::server::limits::Peers;
+use crate::server::limits::{Counted, RefusedStreams};
+use crate::server::peer::{Caller, Claim, Clients, Member, Peer, Process, Retired, address};
+use crate::wire::{
+    ACCEPTED, CLIENT, Capacity, CarryingBody, EXTENSIONS, FOLLOWS, KEEP_ALIVE, Messages, PATH,
+    Queue, QueueBody, ReverseBody, SERVICE, STREAM,
+};
+
+/// Serves the methods of replicas on node streams.
+#[derive(Clone, Default)]
+pub(crate) struct NodeStreams {
+    methods: Arc<Methods>,
+    /// What the streams have in common with plain gRPC calls.
+    pub(crate) terms: Terms,
+    named: NamedClients,
+    /// What metrics read of the peers, for as long as this lives.
+    #[cfg(feature = "metrics")]
+    measured: Option<Arc<Peers>>,
+    /// The clients that accept calls, if the server calls any.
+    pub(crate) clients: Option<Clients>,
+    /// Cancelling this token ends the streams. They finish the requests that have begun and take no others.
+    pub(crate) stop: CancellationToken,
+    /// Tracks the streams until their last reply has been sent.
+    open: Arc<TaskTracker>,
+}
+
+/// The transport's end of a running session.
+struct SessionHandle {
+    opening: Opening,
+    outgoing: Outgoing,
+    queue: Arc<Queue>,
+    outlet: Arc<Outlet>,
+    /// Cancelled when `outgoing` is dropped. Cancelling it aborts the session.
+    ended: CancellationToken,
+}
+
+impl NodeStreams {
+    /// Adds a method.
+    pub(crate) fn add(
+        &mut self,
+        method: &'static MethodDescriptor,
+        answering: Arc<Answering>,
+        timeout: Option<Duration>,
+    ) {
+        Arc::make_mut(&mut self.methods).insert(method, answering, timeout);
+    }
+
+    /// Whether there are no methods.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.methods.len() == 0
+    }
+
+    /// Returns a copy for one server, with clients of its own: a client may have a stream to each of several servers of
+    /// the same replicas.
+    pub(crate) fn of_one_server(self) -> Self {
+        let mut server = Self {
+            named: NamedClients::default(),
+            open: Arc::default(),
+            ..self
+        };
+        Arc::make_mut(&mut server.methods).measure(&server.terms.meter);
+        #[cfg(feature = "metrics")]
+        server.terms.meter.watch(&server.open);
+        server
+    }
+
+    /// Measures the calls, the streams and the peers.
+    #[cfg(feature = "metrics")]
+    pub(crate) fn measure(&mut self, metrics: &Metrics) {
+        self.terms.meter = ServerMeter::new(metrics);
+        let peers = Arc::new(self.terms.peers.clone());
+        self.terms.meter.watch(&peers);
+        self.measured = Some(peers);
+    }
+
+    /// Admits a stream and spawns its session.
+    fn start_session(&self, request: http::Request<Body>) -> Result<SessionHandle, Status> {
+        let (mut head, body) = request.into_parts();
+        let Terms {
+            limits, members, ..
+        } = &self.terms;
+        let identity = members.identify(&head.headers, &mut head.extensions)?;
+        let mut headers = MetadataMap::from_headers(head.headers);
+        let opening = Opening::take(&mut headers)?;
+        // Cancelled when HTTP/2 has dropped the stream. The server may be done with its client, which is `gone`, before that.
+        let ended = CancellationToken::new();
+        // Before `admit` counts the peer's streams: this ends the client's older stream, which then leaves room.
+        let gone = ended.child_token();
+        let membership = opening
+            .name
+            .map(|name| self.named.enter(name, &gone, opening.follows));
+        let membership = membership.transpose()?;
+        let process = opening.name.map(|name| name.client.0);
+        let address = address(&head.extensions);
+        let claimant = Process {
+            name: process,
+            address,
+        };
+        let claim = members.claim(identity, claimant, &gone)?;
+        let visit = self.terms.peers.admit(address, process, limits)?;
+        let clients = self.clients.as_ref().filter(|_| opening.accepts_calls);
+        let client = clients.and_then(|clients| {
+            let (requests, reverse) = ReverseBody::new();
+            let carrier = Carrier::new(requests, opening.extended, gone.clone());
+            Some((clients.admit(process, address, carrier)?, reverse))
+        });
+        let (client, reverse) = client.unzip();
+        if let Some(client) = &client {
+            head.extensions.insert(Caller(client.node.clone()));
+        }
+        let retired = head.extensions.remove().unwrap_or_default();
+        let (peer, ()) = Peer::of(Request::from_parts(headers, head.extensions, ()));
+        let requests = Messages::new(body, self.terms.max_message_size.most_on_stream());
+        let capacity = Capacity {
+            messages: limits.replies,
+            bytes: limits.reply_bytes,
+        };
+        let queue = Arc::new(Queue::of_replies(capacity, Arc::clone(&visit.unread)));
+        let outlet = Arc::new(Outlet::new(&visit.unread));
+        let replies = QueueBody::new(Arc::clone(&queue), queue.stream());
+        let replies = CarryingBody::new(replies, reverse);
+        let session = Session {
+            methods: Arc::clone(&self.methods),
+            terms: self.terms.clone(),
+            peer: Arc::new(peer),
+            extended: opening.extended,
+            accepts_calls: opening.accepts_calls || claim.as_ref().is_some_and(Claim::is_member),
+            membership,
+            claim,
+            client,
+            queue: Arc::clone(&queue),
+            outlet: Arc::clone(&outlet),
+            gone,
+            stop: self.stop.clone(),
+            retired,
+        };
+        self.terms
+            .handlers
+            .spawn(session.run(requests, Counted::new(&visit.backlog, 0)));
+        let outgoing = Outgoing {
+            messages: replies,
+            _abort: ended.clone().drop_guard(),
+            _counted: (visit, self.open.token()),
+        };
+        Ok(SessionHandle {
+            opening,
+            outgoing,
+            queue,
+            outlet,
+            ended,
+        })
+    }
+
+    /// Opens a stream over HTTP/2.
+    fn open(&self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
+        let SessionHandle {
+            opening,
+            outgoing,
+            queue,
+            outlet,
+            ended,
+        } = self.start_session(request)?;
+        let keep_alive = opening.keep_alive.map(KeepAlive::new).transpose()?;
+        let (sending, timeout) = (Arc::clone(&outlet), self.terms.limits.stall_timeout);
+        tokio::spawn(async move {
+            // A client that does not read loses its stream, even if it has ended its requests, or has no more say here.
+            let stalled = sending.progress.stalled(timeout);
+            if ended.run_until_cancelled(stalled).await.is_some() {
+                let status = Status::resource_exhausted(format!(
+                    "the client has not read its replies for {timeout:?}"
+                ));
+                sending.end(status.clone());
+                queue.fail(&status);
+                sending.clear();
+                ended.cancel();
+            }
+        });
+        let promise = keep_alive.as_ref().map(KeepAlive::header);
+        let body = ReplyBody::new(outgoing, keep_alive, outlet);
+        let mut response = http::Response::new(Body::new(body));
+        let headers = response.headers_mut();
+        let grpc = HeaderValue::from_static("application/grpc");
+        headers.insert(http::header::CONTENT_TYPE, grpc);
+        self.terms.members.introduce(headers);
+        self.terms.instance.add_to(headers);
+        if opening.extended {
+            headers.insert(EXTENSIONS, HeaderValue::from_static("1"));
+        }
+        headers.insert(FOLLOWS, HeaderValue::from_static("1"));
+        headers.insert(ACCEPTED, HeaderValue::from_static("1"));
+        if let Some(promise) = promise {
+            headers.insert(KEEP_ALIVE, promise);
+        }
+        Ok(response)
+    }
+}
+
+impl ReverseServer for NodeStreams {
+    fn open(
+        &self,
+        node: NodeId,
+        is_extended: bool,
+        requests: Body,
+    ) -> Result<ReverseSession, Status> {
+        let mut request = http::Request::new(requests);
+        request.extensions_mut().insert(Member(node));
+        if is_extended {
+            let extended = HeaderValue::from_static("1");
+            request.headers_mut().insert(EXTENSIONS, extended);
+        }
+        let drain = CancellationToken::new();
+        request.extensions_mut().insert(Retired(drain.clone()));
+        let session = self.start_session(request)?;
+        Ok(ReverseSession {
+            replies: Box::new(session.outgoing),
+            drain,
+            ended: session.ended,
+        })
+    }
+
+    fn ended(&self) -> BoxFuture<'static, ()> {
+        let open = Arc::clone(&self.open);
+        open.close();
+        async move { open.wait().await }.boxed()
+    }
+}
+
+impl NamedService for NodeStreams {
+    const NAME: &'static str = SERVICE;
+}
+
+impl tower::Service<http::Request<Body>> for NodeStreams {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut std::task::Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, mut request: http::Request<Body>) -> Self::Future {
+        let refused: Option<RefusedStreams> = request.extensions_mut().remove();
+        let opened = match request.uri().path() {
+            PATH => self.open(request),
+            path => Err(Status::unimplemented(format!(
+                "there is no method {path} here"
+            ))),
+        };
+        let stop = self.stop.clone();
+        async move {
+            let refusal = match opened {
+                Ok(response) => return Ok(response),
+                Err(status) => status.into_http(),
+            };
+            if let Some(told) = refused.map(|refused| refused.note())
+                && told > Instant::now()
+            {
+                let _ = timeout_at(told, stop.cancelled()).await;
+            }
+            Ok(refusal)
+        }
+        .boxed()
+    }
+}
+
+impl fmt::Debug for NodeStreams {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("NodeStreams")
+            .field("methods", &self.methods.len())
+            .field("limits", &self.terms.limits)
+            .finish_non_exhaustive()
+    }
+}
+
+/// What the headers of a stream's request say.
+struct Opening {
+    /// Whether the client accepts calls from the server.
+    accepts_calls: bool,
+    /// Whether the client understands the extensions of the protocol.
+    extended: bool,
+    /// The stream's name, if the client gave one.
+    name: Option<StreamName>,
+    /// Whether the client's older stream ends by itself.
+    follows: bool,
+    /// The interval at which the client wants messages.
+    keep_alive: Option<Duration>,
+}
+
+impl Opening {
+    /// Reads the headers. Removes those that name the client: a handler that forwards its metadata must not disclose
+    /// them.
+    ///
+    /// # Errors
+    ///
+    /// If a header is malformed.
+    fn take(headers: &mut MetadataMap) -> Result<Self, Status> {
+        let node_id = claimed_id(headers.as_ref())?;
+        let client = header(headers, CLIENT, "32 lower-case hex digits", client_name)?;
+        // Without a name, the header is that of Gorums (2026), whose streams have names of another form.
+        let stream = match client {
+            Some(_) => header(
+                headers,
+                STREAM,
+                "a decimal number of 64 bits",
+                stream_number,
+            )?,
+            None => None,
+        };
+        let keep_alive = header(
+            headers,
+            KEEP_ALIVE,
+            "a time in gRPC's notation, such as 5000m",
+            keepalive::interval,
+        )?;
+        headers.remove(CLIENT);
+        headers.remove(STREAM);
+        Ok(Self {
+            accepts_calls: node_id == Some(DYNAMIC),
+            extended: headers.contains_key(EXTENSIONS),
+            name: client
+                .zip(stream)
+                .map(|(client, number)| StreamName { client, number }),
+            follows: headers.contains_key(FOLLOWS),
+            keep_alive,
+        })
+    }
+}
+
+/// Reads a header with `read`, if the request has it.
+fn header<T>(
+    headers: &MetadataMap,
+    name: &'static str,
+    expected: &str,
+    read: impl FnOnce(&str) -> Option<T>,
+) -> Result<Option<T>, Status> {
+    let Some(value) = headers.get(name) else {
+        return Ok(None);
+    };
+    let value = value.to_str().unwrap_or("not ASCII");
+    read(value).map(Some).ok_or_else(|| {
+        // A status has room for little more.
+        let beginning: String = value.chars().take(64).collect();
+        Status::invalid_argument(format!(
+            "the header {name} is {beginning:?}; give {expected}, or leave it out"
+        ))
+    })
+}
+
+fn client_name(name: &str) -> Option<ClientName> {
+    let is_digit = |byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    let is_name = name.len() == 32 && name.bytes().all(is_digit);
+    let name = is_name.then(|| u128::from_str_radix(name, 16).ok());
+    name.flatten().map(ClientName)
+}
+
+fn stream_number(number: &str) -> Option<u64> {
+    // Rust's parser would accept a leading `+`.
+    let digits = number.bytes().all(|byte| byte.is_ascii_digit());
+    digits.then(|| number.parse().ok()).flatten()
+}
+
+/// The streams of a server.
+#[cfg(feature = "metrics")]
+impl Source for TaskTracker {
+    fn sample(&self, samples: &mut Samples) {
+        samples.gauge(&SERVER_STREAMS, Vec::new(), self.len());
+    }
+}
+
+/// The peers of all servers that share their limits.
+#[cfg(feature = "metrics")]
+impl Source for Peers {
+    fn sample(&self, samples: &mut Samples) {
+        samples.gauge(&SERVER_UNREAD, Vec::new(), self.unread());
+    }
+}

@@ -1,0 +1,430 @@
+//! Handles the requests of one node stream.
+
+use std::future::poll_fn;
+use std::panic::AssertUnwindSafe;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::{self, Poll, ready};
+
+use futures::FutureExt;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tonic::{Code, Status};
+
+use super::backlog::{Backlog, Request, Waiting};
+use super::dispatch::{Call, Callable, Methods};
+use super::ordering::StreamPlace;
+use super::response_body::Outlet;
+use super::scheduler::Work;
+use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor};
+use crate::server::handler::{Context, Framing, Terms, failure, reply};
+use crate::server::limits::Counted;
+use crate::server::peer::{Claim, ConnectedClient, Peer, Retired};
+use crate::server::request::panicked_at_once;
+use crate::util::{Panicked, Seldom};
+use crate::wire::{
+    CANCEL, CallNumber, FLUSH, FLUSH_NAME, FOLLOWS, FROM_SERVER, HELD_TURN, Head, Messages,
+    MethodName, Payload, Queue, Received, StreamMessage,
+};
+
+/// How many steps a stream makes before it yields to other tasks. Most requests take two.
+const STEPS: u32 = 256;
+
+/// Handles the requests of one node stream in the order of their arrival. The next request begins when the handler
+/// before has returned or called `release`.
+pub(super) struct Session {
+    pub(super) methods: Arc<Methods>,
+    pub(super) terms: Terms,
+    pub(super) peer: Arc<Peer>,
+    pub(super) extended: bool,
+    /// Whether the client accepts calls from the server.
+    pub(super) accepts_calls: bool,
+    /// The stream's place among those of its client, if the client names itself.
+    pub(super) membership: Option<Arc<StreamPlace>>,
+    /// The client as a node, if it accepts calls and the server makes any.
+    pub(super) client: Option<ConnectedClient>,
+    /// The stream's claim to be that of the node whose id the client says, if it says one.
+    pub(super) claim: Option<Claim>,
+    pub(super) queue: Arc<Queue>,
+    pub(super) outlet: Arc<Outlet>,
+    /// Cancelled when the client has disconnected, stalled, or opened a newer stream.
+    pub(super) gone: CancellationToken,
+    /// Cancelled when the server shuts down.
+    pub(super) stop: CancellationToken,
+    /// Cancelled when the connection has had a GOAWAY and the grace period is over.
+    pub(super) retired: Retired,
+}
+
+/// Why a stream stops working on its requests, for now or for good.
+enum Pause {
+    /// The stream accepts no more requests, and all accepted ones are handled.
+    Done,
+    /// Other tasks get their turn.
+    Yield,
+    /// The server shuts down.
+    Stopped,
+    /// The client has stayed on a connection for the whole grace period after its GOAWAY.
+    Retired,
+    /// The client has disconnected or opened a newer stream.
+    Gone,
+}
+
+impl Session {
+    /// Handles the requests until the stream ends. Those that wait are `counted` among those of all streams of the peer.
+    pub(super) async fn run(self, mut requests: Messages, counted: Counted) {
+        let mut work = Work::new(self.terms.limits, counted);
+        // If something panics, the client still learns that its stream has ended.
+        let outcome = AssertUnwindSafe(self.serve(&mut requests, &mut work)).catch_unwind();
+        let outcome = outcome.await.unwrap_or_else(|payload| {
+            let Panicked(message) = Panicked::with(&*payload);
+            Err(Status::internal(format!("the stream panicked: {message}")))
+        });
+        self.terms.meter.note_waiting(&mut work.noted, 0);
+        // Handlers that still run have no caller.
+        work.cancel_all();
+        if let Err(status) = outcome {
+            let is_unread = matches!(status.code(), Code::ResourceExhausted | Code::Aborted);
+            self.outlet.end(status.clone());
+            if is_unread {
+                // The client does not read, or has abandoned the stream: its replies would be kept for ever.
+                self.queue.fail(&status);
+            }
+        }
+        self.queue.close();
+        drop((self, requests));
+        // The task lasts as long as its handlers, because shutdown waits for it.
+        work.join().await;
+    }
+
+    /// Reads requests and runs their handlers until there are no more.
+    ///
+    /// # Errors
+    ///
+    /// Why the stream ends before the client ends it.
+    async fn serve(&self, requests: &mut Messages, work: &mut Work) -> Result<(), Status> {
+        if let Some(membership) = &self.membership {
+            work.wait_for_turn(Arc::clone(membership).turn().boxed());
+        }
+        let mut end = pin!(Seldom::new(self.next_end(true, true)));
+        let mut has_yielded = true;
+        loop {
+            let pause = poll_fn(|cx| {
+                // A busy stream never reaches the arm below that polls `end`, so check after each yield.
+                if std::mem::take(&mut has_yielded)
+                    && let Poll::Ready(end) = end.as_mut().poll(cx)
+                {
+                    return Poll::Ready(Ok(end));
+                }
+                work.watch.start();
+                let polled = self.poll(requests, work, cx);
+                work.watch.stop();
+                self.terms
+                    .meter
+                    .note_waiting(&mut work.noted, work.backlog.len());
+                match polled {
+                    Poll::Pending => {
+                        if let Some((number, method, limit)) = work.watch_turn(cx) {
+                            self.tell_who_has_the_turn(number, method, limit);
+                        }
+                        end.as_mut().poll(cx).map(Ok)
+                    }
+                    ready => ready,
+                }
+            });
+            match pause.await? {
+                // OK tells the client that every request was handled or answered, so it must not be sent while
+                // further requests may be on their way.
+                Pause::Done if work.closed || work.is_last => return Ok(()),
+                Pause::Done => return Err(self.rejection()),
+                Pause::Yield => {
+                    tokio::task::yield_now().await;
+                    has_yielded = true;
+                }
+                Pause::Stopped => {
+                    work.is_rejecting = true;
+                    end.set(Seldom::new(self.next_end(false, false)));
+                    self.refuse(std::mem::take(&mut work.backlog))?;
+                }
+                Pause::Retired => {
+                    // A client that has moved to a newer stream ends this one itself. Its last requests may still be
+                    // held back by flow control.
+                    work.is_rejecting = !work.is_last && !self.is_superseded();
+                    end.set(Seldom::new(self.next_end(true, false)));
+                }
+                Pause::Gone => return Err(self.gone()),
+            }
+        }
+    }
+
+    /// Tells the client that its call `number` of `method` keeps its other calls waiting, or the `limit` on handlers does.
+    fn tell_who_has_the_turn(&self, number: u64, method: &MethodDescriptor, limit: Option<usize>) {
+        if !self.extended {
+            return;
+        }
+        let method = method.full_name();
+        let value = match limit {
+            Some(limit) => format!("{number} {method} {limit}"),
+            None => format!("{number} {method}"),
+        };
+        let head = Head {
+            // For the end that makes the calls.
+            number: number & FROM_SERVER,
+            entry: Some((HELD_TURN, &value)),
+            ..Head::default()
+        };
+        // The calls go on, whether the client is told or not.
+        if let Ok(frame) = head.alone() {
+            let _ = self.queue.push_reply(&frame);
+        }
+    }
+
+    /// Waits for an end from outside. The flags exclude the events that have already happened.
+    async fn next_end(&self, may_stop: bool, may_retire: bool) -> Pause {
+        tokio::select! {
+            biased;
+            () = self.gone.cancelled() => Pause::Gone,
+            () = self.stop.cancelled(), if may_stop => Pause::Stopped,
+            () = self.retired.0.cancelled(), if may_retire => Pause::Retired,
+        }
+    }
+
+    /// Returns whether the client has opened a newer stream.
+    fn is_superseded(&self) -> bool {
+        self.membership
+            .as_ref()
+            .is_some_and(|it| it.is_superseded())
+    }
+
+    /// Returns the status of requests that a draining stream rejects.
+    fn rejection(&self) -> Status {
+        Status::unavailable(if self.stop.is_cancelled() {
+            "the server is shutting down"
+        } else {
+            "the stream was closed after a GOAWAY"
+        })
+    }
+
+    /// Why the client no longer waits for the stream.
+    fn gone(&self) -> Status {
+        if self.is_superseded() {
+            return Status::aborted("a newer stream of the same client has taken this one's place");
+        }
+        let ended = self.claim.as_ref().and_then(Claim::end);
+        ended.unwrap_or_else(|| Status::cancelled("the client has disconnected"))
+    }
+
+    /// Advances the handlers and reads requests, until there is nothing to do or others have to get their turn.
+    fn poll(
+        &self,
+        requests: &mut Messages,
+        work: &mut Work,
+        cx: &mut task::Context<'_>,
+    ) -> Poll<Result<Pause, Status>> {
+        loop {
+            if let Poll::Ready(pause) = self.step(requests, work, cx) {
+                return Poll::Ready(pause);
+            }
+            ready!(work.poll_released(cx))?;
+        }
+    }
+
+    /// Does so for up to `STEPS` steps, and does not look whether released handlers have ended.
+    fn step(
+        &self,
+        requests: &mut Messages,
+        work: &mut Work,
+        cx: &mut task::Context<'_>,
+    ) -> Poll<Result<Pause, Status>> {
+        work.burst.end();
+        work.refresh(cx);
+        for _ in 0..STEPS {
+            if let Poll::Ready(outcome) = work.poll_handlers(&self.queue, cx) {
+                outcome?;
+            } else if self.queue.poll_room(cx).is_pending() {
+                // Back-pressure: a client that does not read its replies has to wait with its requests.
+                return match work.is_done() {
+                    true => Poll::Ready(Ok(Pause::Done)),
+                    false => Poll::Pending,
+                };
+            } else if work.has_turn()
+                && let Some(waiting) = work.backlog.pop()
+            {
+                let payload = Payload::whole(&waiting.payload);
+                let meter = &self.methods.at(waiting.request.method).meter;
+                meter.waited(&waiting.timer);
+                self.begin(waiting.request, payload, work)?;
+            } else if work.is_done() {
+                return Poll::Ready(Ok(Pause::Done));
+            } else if work.closed || !work.backlog.make_room() {
+                work.pass_turn();
+                return Poll::Pending;
+            } else if let (came, Some(received)) = (requests.came(), requests.next()?) {
+                self.sort(received, came, work)?;
+            } else {
+                work.pass_turn();
+                work.closed = !ready!(requests.poll_more(cx))?;
+                work.burst.end();
+            }
+        }
+        Poll::Ready(Ok(Pause::Yield))
+    }
+
+    /// Refuses the requests that wait when the server shuts down.
+    fn refuse(&self, mut backlog: Backlog) -> Result<(), Status> {
+        let status = self.rejection();
+        while let Some(Waiting {
+            request, payload, ..
+        }) = backlog.pop()
+        {
+            let method = match request.method {
+                Methods::UNKNOWN => MethodName::Received(&payload),
+                known => MethodName::Of(self.methods.at(known).method),
+            };
+            self.fail(request.number, method, &status)?;
+        }
+        Ok(())
+    }
+
+    /// Acts on one message from the client, which arrived when the time was `came`.
+    fn sort(&self, received: Received<'_>, came: Instant, work: &mut Work) -> Result<(), Status> {
+        match received {
+            Received::Message(message) if self.is_note(&message, CANCEL) => {
+                work.cancel(message.number())
+            }
+            Received::Message(message) if self.is_reply(&message) => {
+                // Otherwise no call of the server waits for it.
+                if let Some(client) = &self.client {
+                    client.deliver(message);
+                }
+            }
+            // The client sends its further requests on its next stream.
+            Received::Message(message) if self.is_note(&message, FOLLOWS) => work.is_last = true,
+            Received::Message(message) => self.take(message, came, work)?,
+            Received::TooLarge(reply, bytes) if self.is_reply(&reply) => {
+                if let Some(client) = &self.client {
+                    let status = self.terms.max_message_size.exceeded("reply", bytes);
+                    client.deliver(reply.failed(&status));
+                }
+            }
+            Received::TooLarge(request, bytes) => {
+                let status = self.terms.max_message_size.exceeded("request", bytes);
+                let method = MethodName::Received(request.method());
+                self.fail(request.number(), method, &status)?;
+            }
+            Received::Malformed(error) => {
+                let text = format!("a message of the stream does not decode: {error}");
+                return Err(Status::internal(text));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a message is no request, but has an entry with this key for the server itself.
+    fn is_note(&self, message: &StreamMessage<'_>, key: &str) -> bool {
+        self.extended && message.method().is_empty() && message.has(key)
+    }
+
+    /// Whether a message answers a call of the server.
+    fn is_reply(&self, message: &StreamMessage<'_>) -> bool {
+        self.accepts_calls && message.number() & FROM_SERVER != 0
+    }
+
+    /// Begins to handle a request, or puts it into the backlog.
+    fn take(
+        &self,
+        message: StreamMessage<'_>,
+        came: Instant,
+        work: &mut Work,
+    ) -> Result<(), Status> {
+        let name = message.method();
+        if work.is_rejecting {
+            return self.fail(
+                message.number(),
+                MethodName::Received(name),
+                &self.rejection(),
+            );
+        }
+        if let Some(excess) = message.excess() {
+            return self.fail(message.number(), MethodName::Received(name), &excess);
+        }
+        // Most requests call the same method as the one before.
+        let method = self.methods.index(name, work.last_method);
+        work.last_method = method;
+        let payload = match method {
+            // What refuses the call needs nothing else of it.
+            Methods::UNKNOWN => Payload::copied(name),
+            _ => message.payload(),
+        };
+        // Whether the client may have handlers that wait for this server.
+        let serves_calls = self.extended && (self.accepts_calls || self.peer.is_member());
+        let request = Request {
+            number: message.number(),
+            method,
+            is_nested: serves_calls && CallNumber::is_nested(message.number()),
+            entries: message.entries().to_entries(),
+            deadline: Deadline::received(came, message.entries().value_of(GRPC_TIMEOUT)),
+        };
+        if work.has_turn() && work.backlog.is_empty() {
+            return self.begin(request, payload, work);
+        }
+        let timer = self.methods.at(method).meter.wait();
+        work.backlog.push(Waiting::new(request, payload, timer));
+        Ok(())
+    }
+
+    /// Begins to handle a request whose turn it is.
+    fn begin(&self, request: Request, payload: Payload<'_>, work: &mut Work) -> Result<(), Status> {
+        let Callable {
+            method,
+            answering,
+            timeout,
+            meter,
+            ..
+        } = self.methods.at(request.method);
+        let framing = Framing {
+            number: request.number,
+            method,
+            max_message_size: self.terms.max_message_size,
+            extended: self.extended,
+        };
+        let size = payload.bytes().len();
+        if request.method == Methods::UNKNOWN {
+            if payload.bytes() == FLUSH_NAME {
+                let head = Head {
+                    number: request.number,
+                    method: Some(MethodName::Of(&FLUSH)),
+                    ..Head::default()
+                };
+                return reply(&self.queue, &head.alone()?);
+            }
+            self.terms.meter.refuse_unknown();
+        } else if let Err(status) = self.terms.max_message_size.check("request", size) {
+            meter.refuse(&status);
+            return framing.refuse(&status, &self.queue);
+        }
+        let (entries, deadline) = (request.entries, request.deadline);
+        let deadline = timeout.map_or(deadline, |timeout| deadline.within(timeout));
+        let spare = work.spare_context.take();
+        let burst = &mut work.burst;
+        let peer = &self.peer;
+        let context = Context::on_stream(method, peer, entries, deadline, spare, meter, burst);
+        if method.is_concurrent() {
+            context.release();
+        }
+        let call = Call {
+            context,
+            request: payload,
+            framing,
+            timeout: *timeout,
+            interceptors: self.terms.interceptors.as_ref(),
+            queue: &self.queue,
+        };
+        let begun = work.begin(request.method, || answering(), call);
+        begun.or_else(|it| framing.refuse(&panicked_at_once(method, &it), &self.queue))
+    }
+
+    /// Answers a request with an error.
+    fn fail(&self, number: u64, method: MethodName<'_>, status: &Status) -> Result<(), Status> {
+        reply(&self.queue, &failure(number, method, status)?)
+    }
+}

@@ -1,0 +1,265 @@
+//! The HTTP bodies that carry a stream's messages, including calls from a server to its client.
+
+use std::convert::Infallible;
+use std::fmt::Debug;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use futures::FutureExt;
+use http_body::Frame;
+use tokio::sync::oneshot;
+
+use super::ids::StreamNumber;
+use super::send_buffer::Burst;
+use super::send_queue::Bursts;
+
+/// One or more complete, length-prefixed messages.
+///
+/// Only a send queue creates this type, and it cannot be split. Code that interleaves these values therefore cannot
+/// put one message inside another.
+#[derive(Debug)]
+pub(crate) struct WholeMessages(Bytes);
+
+impl WholeMessages {
+    /// Returns the bytes for HTTP/2. They may be split into chunks, but no longer interleaved.
+    pub(crate) fn into_bytes(self) -> Bytes {
+        self.0
+    }
+}
+
+/// A stream of outgoing messages.
+pub(crate) trait MessageSource: Debug + Send {
+    /// Returns the next messages, or `None` at the end of the stream.
+    fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>>;
+
+    /// Polls the source as an HTTP body.
+    fn poll_data(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        let messages = ready!(self.poll_messages(cx));
+        Poll::Ready(messages.map(|messages| Ok(Frame::data(messages.into_bytes()))))
+    }
+}
+
+/// The messages that a send queue holds for one stream.
+#[derive(Debug)]
+pub(crate) struct QueueBody<Q> {
+    queue: Arc<Q>,
+    stream: StreamNumber,
+    /// Reused buffer, empty between polls.
+    burst: Burst,
+}
+
+impl<Q> QueueBody<Q> {
+    pub(crate) fn new(queue: Arc<Q>, stream: StreamNumber) -> Self {
+        Self {
+            queue,
+            stream,
+            burst: Burst::default(),
+        }
+    }
+}
+
+impl<Q: Bursts> MessageSource for QueueBody<Q> {
+    fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
+        while ready!(self.queue.poll_take(self.stream, &mut self.burst, cx)) {
+            let bytes = self.burst.send();
+            if !bytes.is_empty() {
+                return Poll::Ready(Some(WholeMessages(bytes)));
+            }
+        }
+        Poll::Ready(None)
+    }
+}
+
+impl<Q: Bursts> http_body::Body for QueueBody<Q> {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        self.poll_data(cx)
+    }
+}
+
+/// Attaches a message source to a [`ReverseBody`].
+pub(crate) type AttachReverse = oneshot::Sender<Box<dyn MessageSource>>;
+
+/// The outgoing messages of reverse calls: requests at the server, replies at the client.
+#[derive(Debug)]
+pub(crate) struct ReverseBody(Source);
+
+#[derive(Debug)]
+enum Source {
+    /// There has been no call yet.
+    Unopened(oneshot::Receiver<Box<dyn MessageSource>>),
+    Open(Box<dyn MessageSource>),
+    Ended,
+}
+
+impl ReverseBody {
+    /// Creates a body that stays empty until the first reverse call attaches a source.
+    pub(crate) fn new() -> (AttachReverse, Self) {
+        let (sender, receiver) = oneshot::channel();
+        (sender, Self(Source::Unopened(receiver)))
+    }
+
+    /// Returns the next messages. Stays pending after the last one, because the stream outlives its reverse calls.
+    fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<WholeMessages> {
+        loop {
+            self.0 = match &mut self.0 {
+                Source::Unopened(receiver) => {
+                    ready!(receiver.poll_unpin(cx)).map_or(Source::Ended, Source::Open)
+                }
+                Source::Open(source) => match ready!(source.poll_messages(cx)) {
+                    Some(messages) => return Poll::Ready(messages),
+                    None => Source::Ended,
+                },
+                Source::Ended => return Poll::Pending,
+            };
+        }
+    }
+}
+
+/// A stream's own messages, interleaved with those of reverse calls. It ends when the stream's own messages end.
+#[derive(Debug)]
+pub(crate) struct CarryingBody<Q> {
+    own: QueueBody<Q>,
+    reverse: Option<ReverseBody>,
+    /// The two sources alternate, so that neither starves.
+    is_reverse_first: bool,
+}
+
+impl<Q> CarryingBody<Q> {
+    pub(crate) fn new(own: QueueBody<Q>, reverse: Option<ReverseBody>) -> Self {
+        Self {
+            own,
+            reverse,
+            is_reverse_first: false,
+        }
+    }
+}
+
+impl<Q: Bursts> MessageSource for CarryingBody<Q> {
+    fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
+        let Some(reverse) = &mut self.reverse else {
+            return self.own.poll_messages(cx);
+        };
+        if self.is_reverse_first
+            && let Poll::Ready(messages) = reverse.poll_messages(cx)
+        {
+            self.is_reverse_first = false;
+            return Poll::Ready(Some(messages));
+        }
+        if let Poll::Ready(messages) = self.own.poll_messages(cx) {
+            self.is_reverse_first = true;
+            return Poll::Ready(messages);
+        }
+        let messages = ready!(reverse.poll_messages(cx));
+        self.is_reverse_first = false;
+        Poll::Ready(Some(messages))
+    }
+}
+
+impl<Q: Bursts> http_body::Body for CarryingBody<Q> {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        self.poll_data(cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::Waker;
+
+    use super::*;
+    use crate::wire::budget::Capacity;
+    use crate::wire::encode::Head;
+    use crate::wire::reader::{Deframer, Received};
+    use crate::wire::send_queue::Queue;
+
+    const ROOM: Capacity = Capacity {
+        messages: 1000,
+        bytes: 1_000_000,
+    };
+
+    fn queue() -> (Arc<Queue>, QueueBody<Queue>) {
+        let queue = Arc::new(Queue::new(ROOM));
+        let body = QueueBody::new(Arc::clone(&queue), queue.stream());
+        (queue, body)
+    }
+
+    fn push(queue: &Queue, number: u64) {
+        let head = Head {
+            number,
+            ..Head::default()
+        };
+        let frame = head.alone().expect("it is small");
+        assert!(queue.push(&frame));
+    }
+
+    /// The numbers of the messages in `bytes`.
+    fn numbers(bytes: Bytes) -> Vec<u64> {
+        let mut deframer = Deframer::new(1000);
+        deframer.push(bytes);
+        let mut numbers = Vec::new();
+        while let Some(received) = deframer.next().expect("they are messages") {
+            match received {
+                Received::Message(message) => numbers.push(message.number()),
+                other => panic!("{other:?}"),
+            }
+        }
+        numbers
+    }
+
+    fn next(body: &mut CarryingBody<Queue>) -> Poll<Option<Vec<u64>>> {
+        let mut cx = Context::from_waker(Waker::noop());
+        let messages = ready!(body.poll_messages(&mut cx));
+        Poll::Ready(messages.map(|messages| numbers(messages.into_bytes())))
+    }
+
+    #[test]
+    fn messages_of_the_reverse_direction_take_turns_with_the_others() {
+        let (own, own_body) = queue();
+        let (reverse, reverse_queue_body) = queue();
+        let (sender, reverse_body) = ReverseBody::new();
+        let mut body = CarryingBody::new(own_body, Some(reverse_body));
+        push(&own, 1);
+        assert_eq!(next(&mut body), Poll::Ready(Some(vec![1])));
+        assert_eq!(next(&mut body), Poll::Pending);
+        sender.send(Box::new(reverse_queue_body)).expect("it waits");
+        push(&own, 2);
+        push(&reverse, 5);
+        assert_eq!(next(&mut body), Poll::Ready(Some(vec![5])));
+        push(&reverse, 6);
+        assert_eq!(next(&mut body), Poll::Ready(Some(vec![2])));
+        assert_eq!(next(&mut body), Poll::Ready(Some(vec![6])));
+    }
+
+    #[test]
+    fn the_end_of_the_reverse_direction_is_not_that_of_the_stream() {
+        let (own, own_body) = queue();
+        let (reverse, reverse_queue_body) = queue();
+        let (sender, reverse_body) = ReverseBody::new();
+        let mut body = CarryingBody::new(own_body, Some(reverse_body));
+        sender.send(Box::new(reverse_queue_body)).expect("it waits");
+        push(&reverse, 5);
+        reverse.close();
+        assert_eq!(next(&mut body), Poll::Ready(Some(vec![5])));
+        assert_eq!(next(&mut body), Poll::Pending);
+        push(&own, 1);
+        assert_eq!(next(&mut body), Poll::Ready(Some(vec![1])));
+        own.close();
+        assert_eq!(next(&mut body), Poll::Ready(None));
+    }
+}

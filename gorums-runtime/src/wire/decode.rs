@@ -1,0 +1,477 @@
+//! Decodes messages of node streams.
+
+use bytes::Bytes;
+use http::{HeaderMap, HeaderName, HeaderValue};
+use prost::encoding::{self, DecodeContext, WireType};
+use prost::{DecodeError, Message};
+use tonic::metadata::MetadataMap;
+use tonic::{Code, Status};
+
+use super::buffer::Payload;
+use super::encode::END;
+use super::fields::{Entries, EntryIter, MOST_ENTRIES, MOST_ENTRY_BYTES, field, key, varint};
+use crate::rpc::status::{bounded, shortened};
+
+/// The most details of a status that are kept.
+const MOST_DETAILS: usize = 256;
+
+/// A received request or reply: a `stream.Message`.
+///
+/// Most have only a number, a method and a payload, which are borrowed.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct StreamMessage<'a> {
+    number: u64,
+    method: &'a [u8],
+    payload: Payload<'a>,
+    /// Its metadata, unless that is among the extras.
+    entries: EntryIter<'a>,
+    extras: Option<Box<Extras>>,
+}
+
+/// What few messages have.
+#[derive(Clone, Debug, Default, PartialEq)]
+struct Extras {
+    /// How the call failed. On replies only.
+    status: Option<RpcStatus>,
+    /// Metadata that has another form than ours, and how many entries and bytes it has.
+    entries: Entries,
+    entry_count: usize,
+    entry_bytes: usize,
+    /// Whether there was more metadata than allowed. The excess was not kept.
+    has_excess: bool,
+}
+
+/// One entry of a message's metadata: `stream.MetadataEntry`.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(crate) struct MetadataEntry {
+    #[prost(string, tag = "1")]
+    pub(crate) key: String,
+    #[prost(string, tag = "2")]
+    pub(crate) value: String,
+}
+
+/// `google.rpc.Status`
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(crate) struct RpcStatus {
+    #[prost(int32, tag = "1")]
+    code: i32,
+    #[prost(string, tag = "2")]
+    message: String,
+    /// Each a `google.protobuf.Any`, which is not decoded.
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    details: Vec<Bytes>,
+}
+
+impl<'a> StreamMessage<'a> {
+    /// Decodes a message from all of `bytes`, which are a part of `source`.
+    #[inline]
+    pub(crate) fn decode(bytes: &'a [u8], source: &'a Bytes) -> Result<Self, DecodeError> {
+        match Self::usual(bytes, source) {
+            Some(message) => Ok(message),
+            None => Self::unusual(bytes, source),
+        }
+    }
+
+    #[cold]
+    fn unusual(bytes: &'a [u8], source: &'a Bytes) -> Result<Self, DecodeError> {
+        let mut message = Self::empty(source);
+        message.read(bytes)?;
+        Ok(message)
+    }
+
+    /// A message with a number, a short name of a method, metadata if there is any, and a payload, in that order. Nearly all
+    /// are of this form.
+    #[inline]
+    fn usual(bytes: &'a [u8], source: &'a Bytes) -> Option<Self> {
+        let [key::NUMBER, rest @ ..] = bytes else {
+            return None;
+        };
+        let (mut number, mut at) = (0, 0);
+        loop {
+            let byte = *rest.get(at)?;
+            if at == 9 {
+                return None;
+            }
+            number |= u64::from(byte & 0x7f) << (7 * at);
+            at += 1;
+            if byte < 0x80 {
+                break;
+            }
+        }
+        let [key::METHOD, len @ ..0x80, rest @ ..] = &rest[at..] else {
+            return None;
+        };
+        let (method, rest) = rest.split_at_checked(usize::from(*len))?;
+        let (entries, rest) = EntryIter::split(rest)?;
+        let payload = match rest {
+            [key::PAYLOAD, len @ ..0x80, payload @ ..] if payload.len() == usize::from(*len) => {
+                payload
+            }
+            [key::PAYLOAD, a @ 0x80..=0xff, b @ ..0x80, payload @ ..]
+                if payload.len() == usize::from(*a & 0x7f) | usize::from(*b) << 7 =>
+            {
+                payload
+            }
+            [] => rest,
+            _ => return None,
+        };
+        Some(Self {
+            number,
+            method,
+            payload: Payload::of(payload, source),
+            entries,
+            extras: None,
+        })
+    }
+
+    /// Decodes as much as possible of a message whose end is missing.
+    pub(crate) fn decode_beginning(bytes: &'a Bytes) -> Self {
+        let mut message = Self::empty(bytes);
+        // The bytes end somewhere within a field.
+        let _ = message.read(bytes);
+        message
+    }
+
+    fn empty(source: &'a Bytes) -> Self {
+        Self {
+            number: 0,
+            method: &[],
+            payload: Payload::of(&[], source),
+            entries: EntryIter::NONE,
+            extras: None,
+        }
+    }
+
+    /// The same message, now failed with `status`.
+    pub(crate) fn failed(mut self, status: &Status) -> Self {
+        self.extras().status = Some(RpcStatus::of(status));
+        self
+    }
+
+    /// The call's number, which its replies carry back.
+    pub(crate) fn number(&self) -> u64 {
+        self.number
+    }
+
+    /// The method's full name with dots.
+    pub(crate) fn method(&self) -> &'a [u8] {
+        self.method
+    }
+
+    /// The application's message.
+    pub(crate) fn payload(&self) -> Payload<'a> {
+        self.payload
+    }
+
+    /// The message's metadata.
+    #[inline]
+    pub(crate) fn entries(&self) -> EntryIter<'_> {
+        match &self.extras {
+            Some(extras) if self.entries.is_empty() => extras.entries.iter(),
+            _ => self.entries,
+        }
+    }
+
+    /// Why the message is refused, if it has too much metadata.
+    #[inline]
+    pub(crate) fn excess(&self) -> Option<Status> {
+        let extras = self.extras.as_ref()?;
+        extras.has_excess.then(too_much_metadata)
+    }
+
+    /// Whether the message carries an entry with this key.
+    pub(crate) fn has(&self, key: &str) -> bool {
+        self.entries().value_of(key).is_some()
+    }
+
+    /// Why the call failed, if it did, or why the message is refused.
+    #[inline]
+    pub(crate) fn failure(&self) -> Option<Status> {
+        self.extras.as_ref()?.failure(self.entries())
+    }
+
+    /// Reads the fields in `rest`, up to the first error. Of a repeated field, the last value counts.
+    fn read(&mut self, mut rest: &'a [u8]) -> Result<(), DecodeError> {
+        while !rest.is_empty() {
+            let (tag, wire_type) = encoding::decode_key(&mut rest)?;
+            if tag == 1 {
+                encoding::check_wire_type(WireType::Varint, wire_type)?;
+                self.number = varint(&mut rest)?;
+                continue;
+            }
+            if tag > 5 {
+                encoding::skip_field(wire_type, tag, &mut rest, DecodeContext::default())?;
+                continue;
+            }
+            encoding::check_wire_type(WireType::LengthDelimited, wire_type)?;
+            let field = field(&mut rest)?;
+            match tag {
+                2 => self.method = field,
+                3 => {
+                    let status = &mut self.extras().status;
+                    status.get_or_insert_default().read(field)?;
+                }
+                4 => self.extras().add_entry(field)?,
+                _ => self.payload = self.payload.beside(field),
+            }
+        }
+        Ok(())
+    }
+
+    fn extras(&mut self) -> &mut Extras {
+        self.extras.get_or_insert_default()
+    }
+}
+
+/// Why a message with more metadata than allowed is refused, by either side.
+pub(super) fn too_much_metadata() -> Status {
+    Status::resource_exhausted(format!(
+        "the message has too much metadata: the limit is {MOST_ENTRIES} entries and {MOST_ENTRY_BYTES} bytes"
+    ))
+}
+
+impl Extras {
+    /// See [`StreamMessage::failure`].
+    #[cold]
+    fn failure(&self, entries: EntryIter<'_>) -> Option<Status> {
+        if self.has_excess {
+            return Some(too_much_metadata());
+        }
+        let status = self.status.as_ref()?;
+        let code = Code::from_i32(status.code);
+        (code != Code::Ok).then(|| {
+            let details = match status.details.is_empty() {
+                true => Bytes::new(),
+                false => status.encode_to_vec().into(),
+            };
+            let mut failure = Status::with_details(code, status.message.clone(), details);
+            let entries = entries.filter(|(key, _)| *key != END);
+            replace_entries(failure.metadata_mut(), entries);
+            bounded(failure)
+        })
+    }
+
+    /// Adds an entry, unless there are too many: each occupies more memory than it has bytes.
+    fn add_entry(&mut self, entry: &[u8]) -> Result<(), DecodeError> {
+        self.entry_bytes += entry.len();
+        self.has_excess |= self.entry_count >= MOST_ENTRIES || self.entry_bytes > MOST_ENTRY_BYTES;
+        if !self.has_excess {
+            let MetadataEntry { key, value } = MetadataEntry::decode(entry)?;
+            self.entries.push(&key, &value);
+            self.entry_count += 1;
+        }
+        Ok(())
+    }
+}
+
+impl RpcStatus {
+    /// Reads the fields in `rest`. Skips details beyond the limit: each occupies more memory than it has bytes.
+    fn read(&mut self, mut rest: &[u8]) -> Result<(), DecodeError> {
+        while !rest.is_empty() {
+            let (tag, wire_type) = encoding::decode_key(&mut rest)?;
+            let context = DecodeContext::default();
+            if tag == 3 && self.details.len() >= MOST_DETAILS {
+                encoding::skip_field(wire_type, tag, &mut rest, context)?;
+            } else if tag == 2 && wire_type == WireType::LengthDelimited {
+                // A text that is not UTF-8 must not hide the code.
+                self.message = String::from_utf8_lossy(field(&mut rest)?).into_owned();
+            } else {
+                self.merge_field(tag, wire_type, &mut rest, context)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Decodes the code and message of an encoded status.
+    pub(crate) fn decode_status(bytes: &[u8]) -> Result<Status, DecodeError> {
+        let mut status = Self::default();
+        status.read(bytes)?;
+        Ok(bounded(Status::new(
+            Code::from_i32(status.code),
+            status.message,
+        )))
+    }
+
+    /// Converts `status` into its form on the wire, cut as over plain gRPC if it is long.
+    pub(crate) fn of(status: &Status) -> Self {
+        let shorter = shortened(status);
+        let status = shorter.as_ref().unwrap_or(status);
+        // By gRPC's convention a status' details are a `google.rpc.Status` with the same code.
+        let details = Self::decode(status.details()).map(|status| status.details);
+        Self {
+            code: status.code().into(),
+            message: status.message().to_string(),
+            details: details.unwrap_or_default(),
+        }
+    }
+}
+
+/// Adds `entries` to `metadata`, where they replace values with the same keys. Entries that no header could carry are
+/// left out.
+pub(crate) fn replace_entries<'a>(
+    metadata: &mut MetadataMap,
+    entries: impl IntoIterator<Item = (&'a str, &'a str), IntoIter: Clone>,
+) {
+    let headers: &mut HeaderMap = metadata.as_mut();
+    let entries = entries.into_iter().filter_map(|(key, value)| {
+        let key = key.parse::<HeaderName>().ok()?;
+        Some((key, value.parse::<HeaderValue>().ok()?))
+    });
+    for (key, _) in entries.clone() {
+        headers.remove(key);
+    }
+    for (key, value) in entries {
+        // The map has room for many more entries than a message and its stream may have.
+        if headers.try_append(key, value).is_err() {
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn decode(bytes: &Bytes) -> Result<StreamMessage<'_>, DecodeError> {
+        StreamMessage::decode(bytes, bytes)
+    }
+
+    #[test]
+    fn fields_may_come_in_any_order_and_more_than_once() {
+        let bytes = Bytes::from_static(b"\x2a\x01a\x0a0skipped");
+        let message = decode(&bytes).expect_err("a number is no string");
+        assert!(message.to_string().contains("wire type"), "{message}");
+        let bytes = Bytes::from_static(
+            b"\x2a\x01a\x12\x03p.S\x08\x07\x2a\x02bc\x30\x01\x3a\x01x\x08\x85\x01",
+        );
+        let message = decode(&bytes).expect("it is well-formed");
+        assert_eq!((message.number(), message.method()), (133, &b"p.S"[..]));
+        assert_eq!(message.payload().bytes(), b"bc");
+    }
+
+    #[test]
+    fn keys_may_have_more_bytes_than_they_need() {
+        let bytes = Bytes::from_static(
+            b"\x88\x00\x07\x92\x80\x00\x03p.S\xaa\x00\x02bc\xa2\x00\x03\x0a\x01k",
+        );
+        let message = decode(&bytes).expect("it is well-formed");
+        assert_eq!((message.number(), message.method()), (7, &b"p.S"[..]));
+        assert_eq!(message.payload().bytes(), b"bc");
+        assert_eq!(Vec::from_iter(message.entries()), [("k", "")]);
+        decode(&Bytes::from_static(b"\x8a\x00\x00")).expect_err("a number is no string");
+    }
+
+    #[test]
+    fn what_is_missing_is_empty() {
+        let bytes = Bytes::new();
+        let message = decode(&bytes).expect("it is well-formed");
+        assert_eq!((message.number(), message.method()), (0, &b""[..]));
+        assert!(message.failure().is_none() && !message.has(""));
+        assert!(message.payload().bytes().is_empty());
+    }
+
+    #[test]
+    fn what_ends_too_early_cannot_be_read_but_its_beginning_can() {
+        let whole = Bytes::from_static(b"\x08\x07\x12\x03p.S\x2a\x05abcde");
+        for end in [1, 3, 5, 8, 12] {
+            decode(&whole.slice(..end)).expect_err("its end is missing");
+        }
+        let beginning = whole.slice(..10);
+        let beginning = StreamMessage::decode_beginning(&beginning);
+        assert_eq!((beginning.number(), beginning.method()), (7, &b"p.S"[..]));
+        assert!(beginning.payload().bytes().is_empty());
+        let endless = Bytes::from_static(b"\x2a\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01");
+        decode(&endless).expect_err("nothing is as long");
+    }
+
+    /// An entry with this key and value, as a field of a message.
+    fn entry(key: &str, value: &str) -> Vec<u8> {
+        let (key, value) = (key.to_string(), value.to_string());
+        let mut field = vec![key::ENTRY];
+        let encoded = MetadataEntry { key, value }.encode_length_delimited_to_vec();
+        field.extend(encoded);
+        field
+    }
+
+    #[test]
+    fn a_message_has_no_more_entries_than_may_be_and_says_if_there_were_more() {
+        let most = Bytes::from(entry("k", "").repeat(MOST_ENTRIES));
+        let message = decode(&most).expect("it is well-formed");
+        assert!(message.excess().is_none() && message.failure().is_none());
+        assert_eq!(message.entries().count(), MOST_ENTRIES);
+
+        let many = Bytes::from(entry("", "").repeat(100 * MOST_ENTRIES));
+        let message = decode(&many).expect("it is well-formed");
+        let failure = message.failure().expect("too many entries");
+        assert_eq!(failure.code(), Code::ResourceExhausted);
+        assert_eq!(message.entries().count(), MOST_ENTRIES);
+    }
+
+    #[test]
+    fn a_message_has_no_more_bytes_of_entries_than_may_be_and_says_if_there_were_more() {
+        // A key and a value have a byte for the field, and one or three for their lengths.
+        let fits = "v".repeat(MOST_ENTRY_BYTES - 1 - 2 - 4);
+        let message = Bytes::from(entry("k", &fits));
+        assert!(
+            decode(&message)
+                .expect("it is well-formed")
+                .excess()
+                .is_none()
+        );
+        let message = Bytes::from(entry("k", &(fits + "v")));
+        assert!(
+            decode(&message)
+                .expect("it is well-formed")
+                .excess()
+                .is_some()
+        );
+    }
+
+    #[test]
+    fn a_status_has_no_more_details_than_are_kept() {
+        let mut status = vec![8, 10];
+        status.extend(b"\x1a\x00".repeat(100 * MOST_DETAILS));
+        status.extend(b"\x12\x02no");
+        let mut field = vec![key::STATUS];
+        prost::encoding::encode_varint(status.len() as u64, &mut field);
+        let message = Bytes::from([field, status].concat());
+        let message = decode(&message).expect("it is well-formed");
+        let failure = message.failure().expect("it failed");
+        assert_eq!((failure.code(), failure.message()), (Code::Aborted, "no"));
+        let details = RpcStatus::decode(failure.details()).expect("it is a status");
+        assert_eq!(details.details.len(), MOST_DETAILS);
+    }
+
+    #[test]
+    fn a_status_whose_message_is_not_utf8_keeps_its_code_and_what_can_be_read() {
+        let bytes = Bytes::from_static(b"\x08\x07\x1a\x07\x08\x05\x12\x03no\xff");
+        let message = decode(&bytes).expect("it is well-formed");
+        let failure = message.failure().expect("it failed");
+        assert_eq!(failure.code(), Code::NotFound);
+        assert_eq!(failure.message(), "no\u{fffd}");
+    }
+
+    #[test]
+    fn entries_count_before_metadata_of_the_same_keys_also_if_they_are_binary() {
+        let mut metadata = MetadataMap::new();
+        metadata.insert("a", "stream".parse().expect("ASCII"));
+        metadata.insert("b", "stream".parse().expect("ASCII"));
+        metadata.insert_bin(
+            "c-bin",
+            tonic::metadata::MetadataValue::from_bytes(b"stream"),
+        );
+        let entries = [
+            ("A", "call"),
+            ("c-bin", "AAA"),
+            ("a", "more"),
+            ("no key", "x"),
+        ];
+        replace_entries(&mut metadata, entries);
+        let of_a: Vec<_> = metadata.get_all("a").iter().collect();
+        assert_eq!(of_a, ["call", "more"]);
+        assert_eq!(metadata.get("b").expect("it is kept"), "stream");
+        let of_c: Vec<_> = metadata.get_all_bin("c-bin").iter().collect();
+        assert_eq!(of_c[0].to_bytes().expect("base64"), &[0, 0][..]);
+        assert_eq!(of_c.len(), 1);
+    }
+}

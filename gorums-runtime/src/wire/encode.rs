@@ -1,0 +1,347 @@
+//! Encodes messages of node streams.
+
+use prost::Message;
+use prost::encoding::{encode_varint, encoded_len_varint};
+use tonic::Status;
+use tonic::metadata::{KeyAndValueRef, MetadataMap};
+
+use super::buffer::{Frame, PREFIX};
+use super::decode::{RpcStatus, too_much_metadata};
+use super::fields::{
+    MOST_ENTRIES, MOST_ENTRY_BYTES, entry_len, field_len, key, message_len, write_entry,
+};
+use super::ids::CallNumber;
+use crate::rpc::{Envelope, MessageSize, MethodDescriptor};
+
+/// The entry of a message that ends a stream of replies.
+pub(crate) const END: &str = "gorums-end";
+/// The entry of a message that withdraws a call.
+pub(crate) const CANCEL: &str = "gorums-cancel";
+
+/// A message without its payload.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Head<'a> {
+    /// The call's number.
+    pub(crate) number: u64,
+    /// The method; `None` in messages about a call that the peer knows.
+    pub(crate) method: Option<MethodName<'a>>,
+    /// How the call failed.
+    pub(crate) status: Option<&'a RpcStatus>,
+    /// Metadata of the call.
+    pub(crate) metadata: Option<&'a MetadataMap>,
+    /// An entry of the protocol itself: its key and value.
+    pub(crate) entry: Option<(&'a str, &'a str)>,
+}
+
+/// The full name of a method, with dots.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum MethodName<'a> {
+    Of(&'a MethodDescriptor),
+    /// As it was received.
+    Received(&'a [u8]),
+}
+
+impl<'a> Head<'a> {
+    /// The head of a request in `envelope`.
+    pub(crate) fn of_request(number: CallNumber, envelope: &'a Envelope) -> Self {
+        Self {
+            number: number.get(),
+            method: Some(MethodName::Of(envelope.method)),
+            metadata: envelope.metadata(),
+            entry: envelope.timeout(),
+            ..Self::default()
+        }
+    }
+
+    /// Encodes the message with `request`, unless that is larger than `limit`.
+    pub(crate) fn with_request(
+        &self,
+        request: &impl Message,
+        limit: MessageSize,
+    ) -> Result<Frame, Status> {
+        limit.check("request", request.encoded_len())?;
+        self.with(request)
+    }
+
+    /// Encodes the message without a payload.
+    pub(crate) fn alone(&self) -> Result<Frame, Status> {
+        self.with(&())
+    }
+
+    /// Encodes the message with `payload`.
+    pub(crate) fn with(&self, payload: &impl Message) -> Result<Frame, Status> {
+        let mut frame = Frame::spare();
+        self.write(payload, &mut frame)?;
+        Ok(frame)
+    }
+
+    /// Encodes the message with `payload` into `frame`.
+    #[inline]
+    pub(crate) fn write(&self, payload: &impl Message, frame: &mut Frame) -> Result<(), Status> {
+        let payload_len = payload.encoded_len();
+        let number = match self.number {
+            0 => 0,
+            number => 1 + encoded_len_varint(number),
+        };
+        let name = self.method.map_or(0, |method| method.len());
+        let mut len = number + field_len(name) + field_len(payload_len);
+        let has_rest = self.status.is_some() || self.metadata.is_some() || self.entry.is_some();
+        if has_rest {
+            len += self.rest_len()?;
+        }
+        let prefix = u32::try_from(len).map_err(|_| {
+            Status::resource_exhausted(format!(
+                "the message has {len} bytes, and the limit of gRPC is 4 GiB"
+            ))
+        })?;
+        frame.write(PREFIX + len, |frame| {
+            let mut start = Beginning::default();
+            start.put_prefix(prefix);
+            if self.number != 0 {
+                start.put(key::NUMBER, self.number);
+            }
+            match self.method {
+                Some(method) if name > 0 => {
+                    start.put(key::METHOD, name as u64);
+                    start.write(frame);
+                    method.write(frame);
+                }
+                _ => start.write(frame),
+            }
+            if has_rest {
+                self.write_rest(frame);
+            }
+            if payload_len > 0 {
+                let mut field = Beginning::default();
+                field.put(key::PAYLOAD, payload_len as u64);
+                field.write(frame);
+                payload.encode_raw(frame);
+            }
+        });
+        Ok(())
+    }
+
+    /// The length of the fields that few messages have.
+    fn rest_len(&self) -> Result<usize, Status> {
+        let status = self.status;
+        let mut len = status.map_or(0, |status| message_len(status.encoded_len()));
+        let (mut entries, mut entry_bytes) = (0, 0);
+        for (key, value) in self.metadata_entries() {
+            let value = std::str::from_utf8(value).map_err(|_| {
+                Status::invalid_argument(format!(
+                    "the value of the metadata {key:?} is not UTF-8, which node streams carry; give it a key that ends in -bin"
+                ))
+            })?;
+            let entry = entry_len(key, value.as_bytes());
+            entries += 1;
+            entry_bytes += entry;
+            len += message_len(entry);
+        }
+        if let Some((key, value)) = self.entry {
+            let entry = entry_len(key, value.as_bytes());
+            entries += 1;
+            entry_bytes += entry;
+            len += message_len(entry);
+        }
+        if entries > MOST_ENTRIES || entry_bytes > MOST_ENTRY_BYTES {
+            return Err(too_much_metadata());
+        }
+        Ok(len)
+    }
+
+    fn write_rest(&self, frame: &mut Vec<u8>) {
+        if let Some(status) = self.status {
+            frame.push(key::STATUS);
+            encode_varint(status.encoded_len() as u64, frame);
+            status.encode_raw(frame);
+        }
+        for (key, value) in self.metadata_entries() {
+            write_entry(key, value, frame);
+        }
+        if let Some((key, value)) = self.entry {
+            write_entry(key, value.as_bytes(), frame);
+        }
+    }
+
+    /// The keys and values of the metadata. Binary values are in base64, as in HTTP headers.
+    fn metadata_entries(&self) -> impl Iterator<Item = (&str, &[u8])> {
+        let entries = self.metadata.into_iter().flat_map(MetadataMap::iter);
+        entries.map(|entry| match entry {
+            KeyAndValueRef::Ascii(key, value) => (key.as_str(), value.as_bytes()),
+            KeyAndValueRef::Binary(key, value) => (key.as_str(), value.as_encoded_bytes()),
+        })
+    }
+}
+
+impl MethodName<'_> {
+    #[inline]
+    fn len(&self) -> usize {
+        match self {
+            Self::Of(method) => method.full_name().len(),
+            Self::Received(name) => name.len(),
+        }
+    }
+
+    #[inline]
+    fn write(&self, frame: &mut Vec<u8>) {
+        match self {
+            Self::Of(method) => {
+                // Its name in paths has a slash in place of the last dot.
+                let dot = frame.len() + method.service().len();
+                frame.extend_from_slice(method.full_name().as_bytes());
+                frame[dot] = b'.';
+            }
+            Self::Received(name) => frame.extend_from_slice(name),
+        }
+    }
+}
+
+/// The first bytes of a message, or of a field: its prefix, keys, numbers and lengths.
+///
+/// They are put together in place and appended at once. Appending them one by one takes several times as many
+/// instructions (`bench/benches/instructions.rs`).
+#[derive(Default)]
+struct Beginning {
+    /// Enough for the prefix, a number, and a length of 32 bits.
+    bytes: [u8; 24],
+    len: usize,
+}
+
+impl Beginning {
+    #[inline]
+    fn put_prefix(&mut self, len: u32) {
+        self.bytes[1..PREFIX].copy_from_slice(&len.to_be_bytes());
+        self.len = PREFIX;
+    }
+
+    #[inline]
+    fn put(&mut self, key: u8, mut value: u64) {
+        self.put_byte(key);
+        while value >= 0x80 {
+            self.put_byte(value as u8 | 0x80);
+            value >>= 7;
+        }
+        self.put_byte(value as u8);
+    }
+
+    #[inline]
+    fn put_byte(&mut self, byte: u8) {
+        self.bytes[self.len] = byte;
+        self.len += 1;
+    }
+
+    #[inline]
+    fn write(&self, frame: &mut Vec<u8>) {
+        let end = frame.len() + self.len;
+        // To copy all of them and cut is faster than to copy a number of bytes that the compiler does not know.
+        frame.extend_from_slice(&self.bytes);
+        frame.truncate(end);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::wire::decode::{self, MetadataEntry, StreamMessage};
+
+    const READ: MethodDescriptor = MethodDescriptor::new("/proto.Storage/ReadQC");
+
+    /// The message in a frame, and that its prefix tells its length.
+    fn message(frame: &Frame) -> &[u8] {
+        let (prefix, message) = frame.as_slice().split_at(PREFIX);
+        assert_eq!(prefix[0], 0);
+        assert_eq!(prefix[1..], (message.len() as u32).to_be_bytes());
+        message
+    }
+
+    #[test]
+    fn a_request_is_what_go_sends() {
+        let head = Head {
+            number: 1,
+            method: Some(MethodName::Of(&READ)),
+            ..Head::default()
+        };
+        let key = MetadataEntry {
+            key: "k".to_string(),
+            ..MetadataEntry::default()
+        };
+        let frame = head.with(&key).expect("it is small");
+        let recorded = b"\x08\x01\x12\x14proto.Storage.ReadQC\x2a\x03\x0a\x01k";
+        assert_eq!(message(&frame), recorded);
+        let empty = head.alone().expect("it is small");
+        assert_eq!(message(&empty), &recorded[..24]);
+    }
+
+    #[test]
+    fn what_is_written_is_read_back() {
+        let mut metadata = MetadataMap::new();
+        metadata.insert("trace", "abc".parse().expect("ASCII"));
+        metadata.insert_bin(
+            "raw-bin",
+            tonic::metadata::MetadataValue::from_bytes(&[0, 255]),
+        );
+        let status = RpcStatus::of(&Status::aborted("no"));
+        let head = Head {
+            number: 1 << 63 | 5,
+            method: Some(MethodName::Of(&READ)),
+            status: Some(&status),
+            metadata: Some(&metadata),
+            entry: Some((END, "")),
+        };
+        let payload = MetadataEntry {
+            key: "k".repeat(300),
+            value: String::new(),
+        };
+        let frame = head.with(&payload).expect("it is small");
+        let bytes = Bytes::copy_from_slice(message(&frame));
+        let read = StreamMessage::decode(&bytes, &bytes).expect("it is well-formed");
+        assert_eq!(read.number(), head.number);
+        assert_eq!(read.method(), b"proto.Storage.ReadQC");
+        assert_eq!(
+            read.failure().map(|status| status.code()),
+            Some(tonic::Code::Aborted)
+        );
+        assert!(read.has(END) && read.has("trace") && !read.has(CANCEL));
+        let mut back = MetadataMap::new();
+        decode::replace_entries(&mut back, read.entries());
+        assert_eq!(MetadataEntry::decode(read.payload().bytes()), Ok(payload));
+        assert_eq!(back.get("trace"), metadata.get("trace"));
+        assert_eq!(back.get_bin("raw-bin"), metadata.get_bin("raw-bin"));
+    }
+
+    #[test]
+    fn a_message_has_no_more_entries_than_its_receiver_takes_with_that_of_the_protocol() {
+        let mut metadata = MetadataMap::new();
+        for _ in 0..MOST_ENTRIES {
+            metadata.append("k", "v".parse().expect("ASCII"));
+        }
+        let head = Head {
+            metadata: Some(&metadata),
+            ..Head::default()
+        };
+        head.alone().expect("as many as may be");
+        let entry = Some(("grpc-timeout", "1S"));
+        let refused = Head { entry, ..head }.alone().expect_err("one more");
+        assert_eq!(refused.code(), tonic::Code::ResourceExhausted);
+    }
+
+    #[test]
+    fn number_0_is_absent() {
+        assert!(message(&Head::default().alone().expect("it is small")).is_empty());
+    }
+
+    #[test]
+    fn what_is_empty_is_counted_as_it_is_written() {
+        let status = RpcStatus::of(&Status::ok(""));
+        let head = Head {
+            method: Some(MethodName::Received(b"")),
+            status: Some(&status),
+            entry: Some(("", "")),
+            ..Head::default()
+        };
+        let frame = head.alone().expect("it is small");
+        assert_eq!(message(&frame), b"\x1a\x00\x22\x00");
+    }
+}
