@@ -190,13 +190,13 @@ macro_rules! option_methods {
         option_methods!($($options)+);
 
         /// Withdraws the call, once it is decided, from the nodes that have not answered yet. See
-        /// [`CallOptions::cancel_rest`].
+        /// [`CallOptions::cancel_rest`](crate::CallOptions::cancel_rest).
         pub fn cancel_rest(mut self) -> Self {
             self.$($options)+ = self.$($options)+.cancel_rest();
             self
         }
 
-        /// Contacts one quorum first, and others when it fails or is late; see [`Thrifty`].
+        /// Contacts one quorum first, and others when it fails or is late; see [`Thrifty`](crate::Thrifty).
         ///
         /// It compiles only for methods with `option idempotency_level = NO_SIDE_EFFECTS` or `IDEMPOTENT` in their proto.
         pub fn with_thrifty(self, thrifty: &crate::Thrifty) -> Self
@@ -229,7 +229,7 @@ macro_rules! option_methods {
         }
 
         /// Makes a call that a handler makes independent of the call that the handler serves. See
-        /// [`CallOptions::independent`].
+        /// [`CallOptions::independent`](crate::CallOptions::independent).
         pub fn independent(mut self) -> Self {
             self.$($options)+ = self.$($options)+.independent();
             self
