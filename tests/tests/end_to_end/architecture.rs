@@ -1,4 +1,4 @@
-//! The page on the runtime's architecture says what the sources are.
+//! Checks `docs/architecture.md` against the runtime's sources.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,7 +14,7 @@ fn page() -> String {
     fs::read_to_string(root().join("docs/architecture.md")).expect("the page is there")
 }
 
-/// What is between backticks on the page, but not in its code blocks.
+/// Returns the inline code spans of the page.
 fn names(page: &str) -> Vec<&str> {
     page.split('`').skip(1).step_by(2).collect()
 }
@@ -40,7 +40,7 @@ pub(crate) fn sources() -> BTreeMap<String, String> {
 }
 
 #[test]
-fn every_file_and_folder_on_the_page_is_there() {
+fn documented_paths_exist() {
     let (page, root) = (page(), root());
     let is_path = |name: &&str| name.ends_with('/') || name.ends_with(".rs");
     let paths: Vec<&str> = names(&page).into_iter().filter(is_path).collect();
@@ -53,7 +53,7 @@ fn every_file_and_folder_on_the_page_is_there() {
 }
 
 #[test]
-fn every_function_on_the_page_is_in_the_file_that_follows_it() {
+fn documented_functions_exist_in_the_named_files() {
     let (page, sources) = (page(), sources());
     let hops = page
         .lines()

@@ -1,4 +1,4 @@
-//! `docs/dependencies.md` lists the types of other crates that the runtime's public items name.
+//! Checks that `docs/dependencies.md` lists the third-party types in the runtime's public API.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use crate::module_graph::references::paths;
 /// Modules that are public, but not for users.
 const LEFT_OUT: [&str; 3] = ["hidden/bench.rs", "hidden/codegen.rs", "hidden/fuzz.rs"];
 
-/// The crates of others that the runtime depends on, as paths name them.
+/// Returns the runtime's third-party dependencies, spelled as in Rust paths.
 fn crates() -> BTreeSet<String> {
     let manifest = include_str!("../../../gorums-runtime/Cargo.toml");
     let (_, dependencies) = manifest.split_once("\n[dependencies]\n").expect("a table");
@@ -28,7 +28,7 @@ fn is_public(visibility: &Visibility) -> bool {
     matches!(visibility, Visibility::Public(_))
 }
 
-/// The tokens of an item's public parts, as far as they can name types.
+/// Returns the parts of an item's public signature that can name types.
 fn public_parts(item: &Item, types: &BTreeSet<String>) -> Vec<proc_macro2::TokenStream> {
     let mut parts = Vec::new();
     let fields = |fields: &Fields, all: bool| -> Vec<_> {
@@ -82,7 +82,7 @@ fn is_type(named: &Type, types: &BTreeSet<String>) -> bool {
     last.is_some_and(|segment| types.contains(&segment.ident.to_string()))
 }
 
-/// The types of other crates in the public parts of the runtime, each with a file that names it.
+/// Maps each third-party type in the public API to a file that uses it.
 fn named() -> BTreeMap<String, String> {
     let files: Vec<(String, syn::File)> = sources()
         .into_iter()
@@ -130,7 +130,7 @@ fn named() -> BTreeMap<String, String> {
 }
 
 #[test]
-fn the_page_lists_the_types_of_other_crates() {
+fn third_party_types_in_the_public_api_are_documented() {
     let page = include_str!("../../../docs/dependencies.md");
     let rows = page.lines().filter(|line| line.starts_with("| `"));
     let cells = rows.filter_map(|row| row.split('|').nth(1));

@@ -1,4 +1,4 @@
-//! The links between the pages of the documentation, and the protos that the guide shows.
+//! Checks the documentation's links, proto snippets and option lists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -71,7 +71,7 @@ impl Page {
     }
 }
 
-/// Whether the link, in a page that is also a crate's documentation, names an item: rustdoc checks that.
+/// Returns whether `link` looks like an intra-doc link, which rustdoc checks instead.
 fn is_item(link: &str) -> bool {
     link.chars()
         .all(|letter| letter.is_alphanumeric() || "_:".contains(letter))

@@ -1,4 +1,5 @@
-//! The modules of `gorums-runtime` and who uses whom: no cycles between folders, at most two files that use each other.
+//! Import rules for `gorums-runtime`: layering, no cycles between folders, and no cycle of more
+//! than two files.
 
 pub(crate) mod crate_modules;
 mod cycles;
@@ -45,10 +46,10 @@ pub(crate) const LAYERS: [(&str, &[&str]); 10] = [
     ("testing", &[]),
 ];
 
-/// The names that one file takes from another, by (file that uses, file that defines).
+/// The imported names, keyed by importing file and defining file.
 pub(crate) type Edges = BTreeMap<(String, String), BTreeSet<String>>;
 
-/// Those of the runtime. It takes long to read, so the tests do it once.
+/// The runtime's import graph. Parsing is slow, so the tests share it.
 static RUNTIME: LazyLock<Edges> = LazyLock::new(|| {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../gorums-runtime/src");
     CrateModules::read(&source).edges()
@@ -59,7 +60,7 @@ fn folder(file: &str) -> &str {
     file.rsplit_once('/').map_or(file, |(folder, _)| folder)
 }
 
-/// Says which files form a cycle, and which names tie them.
+/// Describes a cycle by its files and the imports between them.
 fn describe<'a>(
     cycle: &BTreeSet<&str>,
     edges: impl Iterator<Item = (&'a str, &'a str, String)>,
@@ -81,7 +82,7 @@ fn names(names: &BTreeSet<String>) -> String {
 }
 
 #[test]
-fn no_more_than_two_files_use_each_other() {
+fn import_cycles_have_at_most_two_files() {
     let edges = &*RUNTIME;
     assert!(edges.len() > 200, "{} edges", edges.len());
     let pairs = edges.keys().map(|(from, to)| (from.as_str(), to.as_str()));
@@ -101,7 +102,7 @@ fn no_more_than_two_files_use_each_other() {
 }
 
 #[test]
-fn no_folders_use_each_other() {
+fn folders_have_no_import_cycles() {
     let edges = &*RUNTIME;
     let between = edges
         .iter()
@@ -122,8 +123,8 @@ fn no_folders_use_each_other() {
     assert!(found.is_empty(), "{found}");
 }
 
-/// Returns the position of a runtime file in [`LAYERS`]. A layer's own files come after its submodules, and `lib.rs` and
-/// `hidden/` after all layers.
+/// Returns the position of a runtime file in [`LAYERS`]. A layer's own files come after its
+/// submodules, and `lib.rs` and `hidden/` after all layers.
 fn rank(file: &str) -> (usize, usize) {
     let path: Vec<&str> = file.split('/').collect();
     if matches!(path[0], "lib.rs" | "hidden") {
