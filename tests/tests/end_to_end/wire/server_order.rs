@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures::StreamExt;
-use gorums_runtime::server::Router;
+use gorums_runtime::server::{Router, StreamLimits};
 use gorums_runtime::{Manager, ManagerBuilder, Node, Transport};
 use prost::bytes::Bytes;
 use tests::golden::proto::WriteRequest;
@@ -34,9 +34,14 @@ struct Server {
 
 impl Server {
     fn start() -> Self {
+        Self::with_limits(StreamLimits::new())
+    }
+
+    fn with_limits(limits: StreamLimits) -> Self {
         let (replica, events) = Replica::new();
         let network = Network::new(Transport::NodeStream);
-        network.serve(1, StorageReplicaServer::new(replica.clone()));
+        let router = Router::from(StorageReplicaServer::new(replica.clone()));
+        network.serve(1, router.stream_limits(limits));
         Self {
             replica,
             events,
@@ -231,9 +236,9 @@ async fn streams_of_other_clients_do_not_wait() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn waiting_stream_buffers_at_most_its_window() {
+async fn waiting_stream_buffers_only_its_backlog_and_window() {
     const REQUESTS: usize = 200;
-    let mut server = Server::start();
+    let mut server = Server::with_limits(StreamLimits::new().backlog(1, 100_000));
     let older = server.open(ALICE, "1").await.expect("a stream");
     older.send(read(1, "hold"));
     assert_eq!(server.event().await, "holding");
