@@ -3,7 +3,7 @@
 use gorums_build::Parameters;
 
 fn main() -> Result<(), gorums_build::Error> {
-    // What is written by hand is measured with servers by hand. What all systems carry is not copied by any.
+    // The hand-written clients call tonic's own servers. Payloads are `Bytes`, so that no system pays for a copy.
     gorums_build::configure()
         .parameters(Parameters::new().server(true).bytes(".bench"))
         .compile_protos(&["proto/bench.proto", "proto/tonic_raft.proto"], &["proto"])?;

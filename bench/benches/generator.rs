@@ -1,4 +1,4 @@
-//! The generator, on a large proto.
+//! Benchmarks the generator on a large proto file.
 
 use std::fmt::Write;
 
@@ -8,10 +8,10 @@ use protox::file::{ChainFileResolver, File, FileResolver, GoogleFileResolver};
 /// The number of methods of a service.
 const PER_SERVICE: usize = 10;
 
-/// The options of the methods, in turn.
+/// The method options, assigned round-robin.
 const OPTIONS: [&str; 5] = ["qc", "quorumcall", "correctable", "multicast", "rpc"];
 
-/// A compiled proto with this many methods.
+/// Compiles a proto file with `methods` methods.
 pub(crate) fn descriptors(methods: usize) -> Vec<Vec<u8>> {
     let mut resolver = ChainFileResolver::new();
     resolver.add(InMemory(proto(methods)));
@@ -22,7 +22,7 @@ pub(crate) fn descriptors(methods: usize) -> Vec<Vec<u8>> {
     split_descriptor_set(&compiler.encode_file_descriptor_set()).expect("they are descriptors")
 }
 
-/// The code for the proto.
+/// Generates the code for the proto file.
 pub(crate) fn code(descriptors: &[Vec<u8>]) -> String {
     let wanted = ["large.proto".to_string()];
     let files = generate(descriptors, &wanted, &Parameters::new()).expect("nothing is wrong");

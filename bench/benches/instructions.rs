@@ -1,4 +1,4 @@
-//! The instructions of the parts of a call: `cargo bench -p gorums-bench --bench instructions`.
+//! Instruction counts for the parts of a call: `cargo bench -p gorums-bench --bench instructions`.
 #![allow(
     missing_docs,
     unreachable_pub,
@@ -18,10 +18,10 @@ use subjects::quorum_call::Cluster;
 use subjects::quorum_function::State;
 use subjects::{envelope, quorum_function};
 
-/// How many calls are counted at once, so that occasional work is included.
+/// Calls per measurement, enough to include amortized work.
 const CALLS: usize = 100;
 
-/// A request of this many bytes. It is not the first that this thread encodes.
+/// Creates a request of `bytes` bytes, and warms up this thread's encoder.
 fn request(bytes: usize) -> Payload {
     let request = envelope::request(bytes);
     drop(envelope::encoded(&request));

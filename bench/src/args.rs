@@ -8,60 +8,60 @@ use serde::Serialize;
 
 use crate::error::Error;
 
-/// Measures quorum calls on one machine: over node streams, over plain gRPC, by a hand-written tonic client, over bare
-/// streams, which show what our own machinery costs, and over raw TCP as the lower bound.
+/// Benchmarks quorum calls over node streams and plain gRPC against three baselines: a hand-written tonic client, bare
+/// tonic streams and raw TCP.
 #[derive(Debug, Parser)]
 #[command(name = "gorums-bench", version)]
 pub(crate) struct Args {
-    /// What to do
+    /// The benchmark to run
     #[command(subcommand)]
     pub(crate) mode: Mode,
 }
 
-/// What to do.
+/// The subcommands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Mode {
-    /// Run one server, for all systems, until it is interrupted
+    /// Run a server that supports all systems, until interrupted
     Server(Server),
     /// Measure one system
     Run(Run),
-    /// Measure the client's memory while many calls of one system wait for replies
+    /// Measure the client's memory usage with many calls in flight
     Memory(Memory),
-    /// Measure all systems in turn, and the ratios between them
+    /// Measure all systems and compare them
     Compare(Compare),
-    /// Measure the calls of peers: to oneself, nested, reverse, all to all, and beside a snapshot
+    /// Measure calls between peers: local, nested, reverse, all-to-all, and during a snapshot transfer
     Peers(Peers),
-    /// Measure what metrics cost; needs --features metrics
+    /// Measure the overhead of metrics; requires --features metrics
     Metrics(Metrics),
-    /// Measure quorum calls to all nodes, to one quorum, and hedged, while some replies are late
+    /// Compare broadcast, thrifty and hedged quorum calls while some replies are delayed
     Thrifty(Thrifty),
-    /// Measure the replicated systems of the examples, beside their messages alone
+    /// Compare each example protocol with its floor: the same messages, sent to no-op handlers
     Systems(Systems),
-    /// Run one replica of a replicated system, until standard input ends
+    /// Run one replica of a replicated system until standard input is closed
     #[command(hide = true)]
     Replica(Replica),
 }
 
-/// A measurement of replicated systems, whose replicas are processes.
+/// Arguments of `systems`.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Systems {
-    /// The systems
+    /// Systems to measure
     #[arg(long, value_enum, value_name = "SYSTEM,...", value_delimiter = ',', default_values_t = Replicated::ALL)]
     pub(crate) systems: Vec<Replicated>,
 
-    /// Numbers of replicas
+    /// Replica counts
     #[arg(short, long, value_name = "N,...", value_delimiter = ',', default_values_t = [3, 5], value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) n: Vec<u16>,
 
-    /// Bytes of the values that commands read and write
+    /// Value sizes, in bytes
     #[arg(short, long, value_name = "BYTES,...", value_delimiter = ',', default_values_t = [16, 1024])]
     pub(crate) payload: Vec<usize>,
 
-    /// Clients, each of which has one command at a time; they share one connection to each replica
+    /// Client counts; each client runs one command at a time, and all share one connection per replica
     #[arg(short, long, value_name = "N,...", value_delimiter = ',', default_values_t = [1, 64], value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) clients: Vec<u32>,
 
-    /// Of 100 commands of EPaxos, how many are about one key; the others are each about a key of their client
+    /// Percentages of EPaxos commands that write a shared key; the rest write a per-client key
     #[arg(long, value_name = "PERCENT,...", value_delimiter = ',', default_values_t = [0, 2, 100], value_parser = clap::value_parser!(u8).range(..=100))]
     pub(crate) conflicts: Vec<u8>,
 
@@ -69,23 +69,23 @@ pub(crate) struct Systems {
     #[arg(long, value_enum, value_name = "STATE,...", value_delimiter = ',', default_values_t = State::ALL)]
     pub(crate) state: Vec<State>,
 
-    /// A directory on the disk to measure, for the files of this run [default: that for temporary files]
+    /// Directory for the replicas' files, on the disk to measure [default: the temporary directory]
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,
 
-    /// How long each measurement takes, in milliseconds
+    /// Duration of each measurement, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 1000, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) duration: u64,
 
-    /// How long to warm up before measuring, in milliseconds
+    /// Warm-up time before each measurement, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 300)]
     pub(crate) warmup: u64,
 
-    /// Rounds, in each of which the system and its floor take their turns; the results are their medians
+    /// Number of rounds; each measures the system and its floor, and the medians are reported
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) rounds: u16,
 
-    /// Threads of the clients together; each replica has one, and one more for its disk
+    /// Total client threads; each replica has one thread, plus one for disk I/O
     #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) threads: u16,
 
@@ -100,11 +100,11 @@ pub(crate) struct Systems {
 pub(crate) enum Replicated {
     /// Atomic registers: writes and reads
     Abd,
-    /// Egalitarian Paxos: writes to a map, with each share of conflicts
+    /// Egalitarian Paxos: writes to a map, at each conflict rate
     Epaxos,
     /// Raft: writes to a map
     Raft,
-    /// The store of openraft: writes, on node streams and with a network on tonic; in memory only
+    /// The openraft store: writes over node streams and over plain tonic; in memory only
     Openraft,
 }
 
@@ -116,9 +116,9 @@ impl Replicated {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum State {
-    /// In a table in memory
+    /// In memory
     Memory,
-    /// In a table in a file, with an fsync before each answer that needs it
+    /// In a file, with an fsync before each reply that requires durability
     Disk,
 }
 
@@ -133,14 +133,14 @@ impl State {
     }
 }
 
-/// One replica.
+/// Arguments of `replica`.
 #[derive(Clone, Debug, PartialEq, Eq, ClapArgs)]
 pub(crate) struct Replica {
-    /// What it serves
+    /// The protocol to serve
     #[arg(long, value_enum)]
     pub(crate) serves: Serves,
 
-    /// Its id
+    /// The replica's id
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) id: u32,
 
@@ -153,12 +153,12 @@ pub(crate) struct Replica {
     )]
     pub(crate) peers: Vec<Peer>,
 
-    /// The file with its state [default: it is in memory]
+    /// The state file [default: keep the state in memory]
     #[arg(long, value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
 }
 
-/// What a replica serves.
+/// The protocol that a replica serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Serves {
     /// Atomic registers
@@ -167,54 +167,54 @@ pub(crate) enum Serves {
     Epaxos,
     /// Raft
     Raft,
-    /// The store of openraft
+    /// The openraft store over node streams
     Openraft,
-    /// The same, with a network on tonic
+    /// The openraft store over plain tonic
     TonicRaft,
-    /// Handlers that do nothing
+    /// No-op handlers
     Floor,
 }
 
-/// A measurement of peers, all in one process.
+/// Arguments of `peers`.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Peers {
     /// How long to measure each type of call, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 2000, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) duration: u64,
 
-    /// How long to warm up before measuring, in milliseconds
+    /// Warm-up time before each measurement, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 300)]
     pub(crate) warmup: u64,
 
-    /// Bytes of the payload
+    /// Payload size, in bytes
     #[arg(short, long, value_name = "BYTES", default_value_t = 16)]
     pub(crate) payload: usize,
 
-    /// MiB of the snapshot
+    /// Snapshot size, in MiB
     #[arg(long, value_name = "MIB", default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) snapshot: u32,
 
-    /// Threads of all peers together
+    /// Worker threads, shared by all peers
     #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) threads: u16,
 }
 
-/// A measurement of what metrics cost.
+/// Arguments of `metrics`.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Metrics {
-    /// How long each measurement takes, in milliseconds
+    /// Duration of each measurement, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 500, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) duration: u64,
 
-    /// How long to warm up before measuring, in milliseconds
+    /// Warm-up time before each measurement, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 150)]
     pub(crate) warmup: u64,
 
-    /// Rounds, in each of which calls are made without metrics and with them
+    /// Number of rounds; each measures calls with and without metrics
     #[arg(long, value_name = "N", default_value_t = 15, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) rounds: u16,
 
-    /// Servers to call
+    /// Server counts
     #[arg(short, long, value_name = "N,...", value_delimiter = ',', default_values_t = [3, 9], value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) n: Vec<u16>,
 
@@ -222,103 +222,105 @@ pub(crate) struct Metrics {
     #[arg(short, long, value_name = "N,...", value_delimiter = ',', default_values_t = [1, 64], value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) concurrency: Vec<u32>,
 
-    /// Bytes of the payload
+    /// Payload size, in bytes
     #[arg(short, long, value_name = "BYTES", default_value_t = 16)]
     pub(crate) payload: usize,
 
-    /// Threads of the client
+    /// Client threads
     #[arg(long, value_name = "N", default_value_t = 2)]
     pub(crate) threads: u16,
 }
 
-/// A measurement of thrifty calls, all in one process.
+/// Arguments of `thrifty`.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Thrifty {
     /// How long to measure each kind of call in each round, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 2000, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) duration: u64,
 
-    /// How long to warm up before each measurement, in milliseconds
+    /// Warm-up time before each measurement, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 300)]
     pub(crate) warmup: u64,
 
-    /// Rounds, in each of which all kinds of calls take their turn; the results are those of all rounds together
+    /// Number of rounds; each measures every kind of call, and the results are pooled
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) rounds: u16,
 
-    /// Replicas to call
+    /// Number of replicas
     #[arg(short, long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) n: u16,
 
-    /// Bytes of the payload
+    /// Payload size, in bytes
     #[arg(short, long, value_name = "BYTES", default_value_t = 16)]
     pub(crate) payload: usize,
 
-    /// Calls in flight: when one ends, the next begins
+    /// Calls in flight (closed loop)
     #[arg(short, long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) concurrency: u32,
 
-    /// The share of each replica's replies that are late, from 0 to 1
+    /// Fraction of each replica's replies to delay, from 0 to 1
     #[arg(long, value_name = "SHARE", default_value_t = 0.01, value_parser = share)]
     pub(crate) late_share: f64,
 
-    /// How late they are, in milliseconds
+    /// Delay of a late reply, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 20)]
     pub(crate) late_by: u64,
 
-    /// Hedge when a node has not replied within the time in which this share of its replies came, above 0 and below 1
+    /// Latency quantile of a node after which a call hedges, strictly between 0 and 1
     #[arg(long, value_name = "SHARE", default_value_t = 0.95, value_parser = percentile)]
     pub(crate) hedge_at: f64,
 
-    /// Hedges that each call allows, on average
+    /// Average number of hedged requests allowed per call
     #[arg(long, value_name = "SHARE", default_value_t = 0.1, value_parser = share)]
     pub(crate) hedge_budget: f64,
 
-    /// Hedges that may come at once
+    /// Maximum burst of hedged requests
     #[arg(long, value_name = "N", default_value_t = 10)]
     pub(crate) hedge_burst: u32,
 
-    /// Decides which replies are late
+    /// Random seed that selects the late replies
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) seed: u64,
 
-    /// Threads of the client and all replicas together
+    /// Worker threads, shared by the client and all replicas
     #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) threads: u16,
 }
 
-/// An option's value as written on the command line.
+/// Returns an option's value as written on the command line.
 pub(crate) fn name(value: impl ValueEnum) -> String {
     let value = value.to_possible_value();
     value.map_or_else(String::new, |value| value.get_name().to_string())
 }
 
-/// Parses a share.
+/// Parses a fraction from 0 to 1.
 fn share(text: &str) -> Result<f64, String> {
-    let share: f64 = text.parse().map_err(|_| "it is not a number".to_string())?;
-    match (0.0..=1.0).contains(&share) {
-        true => Ok(share),
-        false => Err(format!("{text} is not in 0..=1")),
+    let share: f64 = text.parse().map_err(|_| "not a number".to_string())?;
+    if (0.0..=1.0).contains(&share) {
+        Ok(share)
+    } else {
+        Err(format!("{text} is not in 0..=1"))
     }
 }
 
-/// Parses a share that is neither nothing nor all.
+/// Parses a fraction strictly between 0 and 1.
 fn percentile(text: &str) -> Result<f64, String> {
     let share = share(text)?;
-    match share > 0.0 && share < 1.0 {
-        true => Ok(share),
-        false => Err(format!("{text} is not above 0 and below 1")),
+    if share > 0.0 && share < 1.0 {
+        Ok(share)
+    } else {
+        Err(format!("{text} is not strictly between 0 and 1"))
     }
 }
 
-/// A server.
+/// Arguments of `server`.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Server {
-    /// The address for gRPC and node streams; port 0 takes a free one
+    /// Listen address for gRPC and node streams; port 0 picks a free port
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:0")]
     pub(crate) addr: String,
 
-    /// The address for raw TCP; port 0 takes a free one
+    /// Listen address for raw TCP; port 0 picks a free port
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:0")]
     pub(crate) tcp_addr: String,
 
@@ -326,31 +328,31 @@ pub(crate) struct Server {
     #[arg(long, value_name = "MS", default_value_t = 0)]
     pub(crate) delay: u64,
 
-    /// Replicas to serve, each on its own addresses; several need port 0
+    /// Number of replicas to serve, each on its own addresses; more than one requires port 0
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) replicas: u16,
 
-    /// Threads of the server
+    /// Server threads
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) threads: u16,
 
-    /// Measure all calls with metrics; needs --features metrics
+    /// Record metrics for all calls; requires --features metrics
     #[arg(long)]
     pub(crate) metrics: bool,
 }
 
-/// What every measurement needs.
+/// Arguments shared by `run`, `memory` and `compare`.
 #[derive(Clone, Debug, PartialEq, Eq, ClapArgs)]
 pub(crate) struct Setup {
-    /// gRPC addresses of running servers; by default, starts and ends servers as processes
+    /// gRPC addresses of running servers [default: spawn local server processes]
     #[arg(long, value_name = "HOST:PORT,...", value_delimiter = ',')]
     pub(crate) remotes: Vec<String>,
 
-    /// Raw TCP addresses of the same servers
+    /// Raw TCP addresses of the servers in --remotes
     #[arg(long, value_name = "HOST:PORT,...", value_delimiter = ',')]
     pub(crate) tcp_remotes: Vec<String>,
 
-    /// Process ids of the same servers on this machine, to measure their CPU time
+    /// Process ids of the servers in --remotes, to measure their CPU time if they are local
     #[arg(long, value_name = "PID,...", value_delimiter = ',')]
     pub(crate) pids: Vec<u32>,
 
@@ -358,24 +360,24 @@ pub(crate) struct Setup {
     #[arg(long, conflicts_with = "remotes")]
     pub(crate) one_process: bool,
 
-    /// How long to measure, in milliseconds
+    /// Duration of each measurement, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 500, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) duration: u64,
 
-    /// How long to warm up before measuring, in milliseconds
+    /// Warm-up time before each measurement, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 150)]
     pub(crate) warmup: u64,
 
-    /// Threads of the client; 0 uses tokio's single-threaded runtime
+    /// Client threads; 0 selects tokio's current-thread runtime
     #[arg(long, value_name = "N", default_value_t = 2)]
     pub(crate) threads: u16,
 
-    /// Let the client, and the servers that are started, measure all calls with metrics; needs --features metrics
+    /// Record metrics in the client and in spawned servers; requires --features metrics
     #[arg(long)]
     pub(crate) metrics: bool,
 }
 
-/// One measurement.
+/// Arguments of `run`.
 #[derive(Clone, Debug, PartialEq, Eq, ClapArgs)]
 pub(crate) struct Run {
     #[command(flatten)]
@@ -389,27 +391,27 @@ pub(crate) struct Run {
     #[arg(long, value_enum, default_value_t = Call::Quorum)]
     pub(crate) call: Call,
 
-    /// Servers to call
+    /// Number of servers
     #[arg(short, long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) n: u16,
 
-    /// Replies that make a quorum [default: a majority]
+    /// Quorum size [default: a majority]
     #[arg(short, long, value_name = "N")]
     pub(crate) quorum: Option<u16>,
 
-    /// Bytes of the payload
+    /// Payload size, in bytes
     #[arg(short, long, value_name = "BYTES", default_value_t = 16)]
     pub(crate) payload: usize,
 
-    /// Calls in flight: when one ends, the next begins
+    /// Calls in flight (closed loop)
     #[arg(short, long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "rate")]
     pub(crate) concurrency: u32,
 
-    /// Calls per second, started whether or not earlier ones have ended
+    /// Calls to start per second, whether or not earlier calls have completed (open loop)
     #[arg(short, long, value_name = "PER_SECOND", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) rate: Option<u64>,
 
-    /// Delay of each reply of one of the servers, in milliseconds
+    /// Delay the replies of one server by this many milliseconds
     #[arg(long, value_name = "MS", default_value_t = 0)]
     pub(crate) slow: u64,
 
@@ -419,7 +421,7 @@ pub(crate) struct Run {
 }
 
 impl Run {
-    /// The number of replies that make a quorum of `n` servers.
+    /// Returns the quorum size for `n` servers.
     pub(crate) fn quorum_of(&self, n: usize) -> Result<usize, Error> {
         match self.quorum {
             None => Ok(majority(n)),
@@ -429,12 +431,12 @@ impl Run {
     }
 }
 
-/// The smallest number that is more than half of `n`.
+/// Returns the size of a majority of `n`.
 pub(crate) fn majority(n: usize) -> usize {
     n / 2 + 1
 }
 
-/// One measurement of memory.
+/// Arguments of `memory`.
 #[derive(Clone, Debug, PartialEq, Eq, ClapArgs)]
 pub(crate) struct Memory {
     #[command(flatten)]
@@ -444,11 +446,11 @@ pub(crate) struct Memory {
     #[arg(long, value_enum, default_value_t = System::Streams)]
     pub(crate) system: System,
 
-    /// Servers to call
+    /// Number of servers
     #[arg(short, long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) n: u16,
 
-    /// Bytes of the payload
+    /// Payload size, in bytes
     #[arg(short, long, value_name = "BYTES", default_value_t = 16)]
     pub(crate) payload: usize,
 
@@ -461,17 +463,17 @@ pub(crate) struct Memory {
     pub(crate) json: bool,
 }
 
-/// A comparison.
+/// Arguments of `compare`.
 #[derive(Clone, Debug, ClapArgs)]
 pub(crate) struct Compare {
     #[command(flatten)]
     pub(crate) setup: Setup,
 
-    /// Numbers of servers
+    /// Server counts
     #[arg(short, long, value_name = "N,...", value_delimiter = ',', default_values_t = [3, 5, 9])]
     pub(crate) n: Vec<u16>,
 
-    /// Bytes of the payload
+    /// Payload sizes, in bytes
     #[arg(short, long, value_name = "BYTES,...", value_delimiter = ',', default_values_t = [16, 1024, 65536])]
     pub(crate) payload: Vec<usize>,
 
@@ -479,15 +481,15 @@ pub(crate) struct Compare {
     #[arg(short, long, value_name = "N,...", value_delimiter = ',', default_values_t = [1, 64])]
     pub(crate) concurrency: Vec<u32>,
 
-    /// Rounds; the results are their medians
+    /// Number of rounds; the medians are reported
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) rounds: u16,
 
-    /// Skip the open loop, at half of the slowest system's rate
+    /// Skip the open-loop measurement, which runs at half the slowest system's throughput
     #[arg(long)]
     pub(crate) no_open_loop: bool,
 
-    /// Skip the measurements of one slow replica of three, and of the memory of waiting calls
+    /// Skip the slow-replica and memory measurements
     #[arg(long)]
     pub(crate) no_extras: bool,
 
@@ -495,12 +497,12 @@ pub(crate) struct Compare {
     #[arg(long, value_name = "FILE")]
     pub(crate) json: Option<PathBuf>,
 
-    /// Draw the plots in this file
+    /// Write plots to this SVG file
     #[arg(long, value_name = "FILE")]
     pub(crate) svg: Option<PathBuf>,
 }
 
-/// What is measured.
+/// A system under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum System {
@@ -510,11 +512,11 @@ pub(crate) enum System {
     Grpc,
     /// A hand-written tonic client: `FuturesUnordered` over unary calls
     Tonic,
-    /// One tonic stream per server and nothing else: what node streams cost beyond it is our own machinery
+    /// One bare tonic stream per server: the baseline for the overhead of node streams
     Bare,
     /// Raw TCP frames
     Tcp,
-    /// No calls: the cost of measuring itself
+    /// No calls: the overhead of the benchmark itself
     Idle,
 }
 
@@ -549,7 +551,7 @@ pub(crate) enum Call {
     PerNode,
     /// A quorum call that is sent at once, and awaited later
     Future,
-    /// A correctable, to its last level
+    /// A correctable call, awaited to its final level
     Correctable,
     /// A call to the first node
     Rpc,
@@ -557,9 +559,9 @@ pub(crate) enum Call {
     Multicast,
     /// A one-way call to the first node
     Unicast,
-    /// A quorum call that reads, on the service `proto.Storage` of the storage example of Gorums, also in Go
+    /// A quorum read on `proto.Storage`, the service of the Go Gorums storage example
     StorageRead,
-    /// A quorum call on the same service that writes a value of the payload's size
+    /// A quorum write of a payload-sized value on `proto.Storage`
     StorageWrite,
 }
 

@@ -1,4 +1,4 @@
-//! What a bare stream carries, and its server. A message is the number of its call and the payload.
+//! The codec and server for bare streams. A message consists of a call id and the payload.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -14,12 +14,12 @@ use tonic::codegen::{BoxFuture, Service, http};
 use tonic::server::{Grpc, NamedService, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::servers::MOST_HANDLERS;
+use crate::servers::MAX_HANDLERS;
 
 /// The path of the server's only method.
 pub(crate) const PATH: &str = "/bench.Bare/Stream";
 
-/// Messages are bytes already.
+/// A codec that passes bytes through unchanged.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Raw;
 
@@ -90,15 +90,16 @@ impl StreamingService<Bytes> for BareServer {
 
     fn call(&mut self, messages: Request<Streaming<Bytes>>) -> Self::Future {
         let (messages, delay) = (messages.into_inner(), self.delay);
-        let replies = match delay.is_zero() {
-            true => messages.boxed(),
-            false => messages
+        let replies = if delay.is_zero() {
+            messages.boxed()
+        } else {
+            messages
                 .map(move |message| async move {
                     tokio::time::sleep(delay).await;
                     message
                 })
-                .buffered(MOST_HANDLERS)
-                .boxed(),
+                .buffered(MAX_HANDLERS)
+                .boxed()
         };
         ready(Ok(Response::new(replies)))
     }

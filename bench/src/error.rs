@@ -1,4 +1,4 @@
-//! Why the program fails.
+//! The program's error type.
 
 use std::io;
 use std::path::PathBuf;
@@ -7,14 +7,14 @@ use std::time::Duration;
 use gorums_runtime::errors::{ManagerError, ServerError, SystemError};
 use harness::store::StoreError;
 
-/// Why the program fails.
+/// An error that ends the program.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     /// The program was built without metrics.
     #[cfg(not(feature = "metrics"))]
-    #[error("metrics need a build with --features metrics")]
+    #[error("metrics require a build with --features metrics")]
     NoMetrics,
-    /// The async runtime does not start.
+    /// The async runtime failed to start.
     #[error("cannot start the runtime: {0}")]
     Runtime(io::Error),
     /// A server process cannot be started, or does not print its addresses.
@@ -41,11 +41,11 @@ pub(crate) enum Error {
     /// A replica's file cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// A replicated system cannot begin.
-    #[error("the replica does not start: {0}")]
+    /// A replica failed to start.
+    #[error("cannot start the replica: {0}")]
     Replica(Box<dyn std::error::Error + Send + Sync>),
     /// The replicas of a system do not connect to each other.
-    #[error("only some of the {0} replicas are connected to each other after {1:?}")]
+    #[error("the {0} replicas did not all connect to each other within {1:?}")]
     Apart(usize, Duration),
     /// A directory for the replicas' files cannot be made.
     #[error("cannot create a directory in {}: {source}; choose another with --dir", path.display())]
@@ -54,26 +54,28 @@ pub(crate) enum Error {
     #[error("there are no servers to call; start at least one")]
     NoServer,
     /// The raw TCP addresses of the remote servers are not given.
-    #[error("raw TCP needs servers of this program: give their TCP addresses with --tcp-remotes")]
+    #[error("raw TCP requires gorums-bench servers; pass their TCP addresses with --tcp-remotes")]
     NoTcp,
     /// A remote server is another program, or an older version.
-    #[error("{address} has no bare streams; start it with `gorums-bench server` of this version")]
+    #[error(
+        "{address} does not support bare streams; start it with this version's `gorums-bench server`"
+    )]
     NoBare { address: String },
     /// There are fewer remote servers than the calls need.
-    #[error("the calls need {asked} servers, and {option} names {given}; name all, or lower -n")]
+    #[error("{asked} servers are required, but {option} lists {given}; add addresses or lower -n")]
     TooFewRemotes {
         option: &'static str,
         asked: usize,
         given: usize,
     },
     /// The quorum is not between 1 and the number of servers.
-    #[error("{n} servers have no quorum of {quorum}; -q takes 1 to {n}")]
+    #[error("invalid quorum size {quorum} for {n} servers; -q must be between 1 and {n}")]
     Quorum { quorum: u16, n: usize },
     /// A remote server cannot be slowed down.
     #[error("servers at --remotes cannot be slowed down; start one of them with --delay instead")]
     SlowRemote,
     /// The system does not have this type of call.
-    #[error("{system} has no {call}, only quorum calls")]
+    #[error("{system} supports only quorum calls (requested: {call})")]
     NoSuchCall {
         system: &'static str,
         call: &'static str,
@@ -84,16 +86,18 @@ pub(crate) enum Error {
     /// No command succeeded.
     #[error("no command of {system} succeeded: {error}")]
     NoCommand { system: String, error: String },
-    /// Calls ended that should have waited.
-    #[error("{ended} of {calls} calls over {system} did not wait: {error}")]
+    /// Calls completed during a memory measurement.
+    #[error(
+        "{ended} of {calls} calls over {system} completed during the memory measurement: {error}"
+    )]
     Ended {
         system: &'static str,
         calls: u32,
         ended: u64,
         error: String,
     },
-    /// The memory of this process is not known.
-    #[error("the memory of a process is read from /proc, which does not exist here")]
+    /// The memory usage of this process is unavailable.
+    #[error("cannot measure memory usage: /proc is not available")]
     NoProc,
     /// A client process cannot be started, or its output cannot be parsed.
     #[error("cannot run a client process: {0}")]

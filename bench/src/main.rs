@@ -1,4 +1,4 @@
-//! Measures quorum calls: over both transports, by a hand-written tonic client, over bare streams, and over raw TCP.
+//! Benchmarks gorums-rs against a hand-written tonic client, bare tonic streams and raw TCP.
 
 mod args;
 mod bare;
@@ -35,7 +35,7 @@ mod proto {
     gorums_runtime::include_proto!("bench");
 }
 
-/// The same for a network of openraft on tonic.
+/// Generated code for openraft's plain tonic transport.
 #[allow(
     unreachable_pub,
     reason = "generated code does not know how private its module is"
@@ -44,7 +44,7 @@ mod tonic_raft {
     gorums_runtime::include_proto!("tonic_raft");
 }
 
-/// The same for the storage example of Gorums, whose servers run elsewhere.
+/// Generated code for the Go Gorums storage example.
 #[allow(
     unreachable_pub,
     reason = "generated code does not know how private its module is"
@@ -53,7 +53,7 @@ mod storage {
     gorums_runtime::include_proto!("proto");
 }
 
-/// Counts what is allocated.
+/// An allocator that counts allocations.
 #[cfg(feature = "allocations")]
 #[global_allocator]
 static ALLOCATOR: &stats_alloc::StatsAlloc<std::alloc::System> = &stats_alloc::INSTRUMENTED_SYSTEM;

@@ -31,7 +31,7 @@ pub(crate) struct Measured {
     pub(crate) error: Option<String>,
 }
 
-/// What all calls of a measurement used.
+/// The resources used during a measurement.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Used {
     pub(crate) elapsed: Duration,

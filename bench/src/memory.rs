@@ -1,4 +1,4 @@
-//! The client's memory while many calls wait for replies.
+//! Measures the client's memory usage with many calls in flight.
 
 use std::time::{Duration, Instant};
 
@@ -19,13 +19,13 @@ const NEVER: u64 = 3_600_000;
 /// How long the client must be idle before all calls count as in flight.
 const QUIET: Duration = Duration::from_millis(150);
 
-/// How long to wait for that to happen.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The maximum time to wait for the client to become idle.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How many calls are started at once: HTTP/2 servers take thousands for an attack.
+/// The number of calls to start at once. HTTP/2 servers treat a burst of thousands as an attack.
 const BURST: u32 = 100;
 
-/// The memory of calls that wait for replies.
+/// The memory usage of in-flight calls.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Waiting {
     pub(crate) calls: u32,
@@ -63,8 +63,8 @@ async fn measure(args: &Memory, servers: &Servers) -> Result<Waiting, Error> {
         usage::memory().ok_or(Error::NoProc)?,
         usage::allocated().unwrap_or(0),
     );
-    let started = client.put_under(many, Call::Quorum);
-    // It ends, unless it panics, which prints a message.
+    let started = client.run_load(many, Call::Quorum);
+    // The task fails only by panicking, which prints its own message.
     let _ = started.await;
     quiet().await;
     let per_call = |after: u64, before: u64| {
@@ -85,7 +85,7 @@ async fn measure(args: &Memory, servers: &Servers) -> Result<Waiting, Error> {
             calls: args.calls,
             ended: count,
             error: ended.error.unwrap_or_else(|| {
-                "they were answered; start the servers with a longer --delay".to_string()
+                "the servers replied; start them with a longer --delay".to_string()
             }),
         });
     }
@@ -96,11 +96,11 @@ async fn measure(args: &Memory, servers: &Servers) -> Result<Waiting, Error> {
 async fn quiet() {
     let start = Instant::now();
     let mut before = usage::cpu();
-    while start.elapsed() < PATIENCE {
+    while start.elapsed() < IDLE_TIMEOUT {
         tokio::time::sleep(QUIET).await;
         let after = usage::cpu();
         let used = after.zip(before).map(|(after, before)| after - before);
-        // Checking takes some time itself.
+        // Allow for the CPU time of this check.
         if used.is_none_or(|used| used < QUIET / 100) {
             return;
         }
@@ -108,7 +108,7 @@ async fn quiet() {
     }
 }
 
-/// Calls that end only on an error.
+/// A load of calls that stay in flight unless they fail.
 struct Many {
     calls: u32,
     payload: Payload,

@@ -1,4 +1,4 @@
-//! Measures what metrics cost: the same calls without them and with them, in turns.
+//! Measures the overhead of metrics, by alternating runs with and without them.
 
 use gorums_runtime::server::Router;
 use gorums_runtime::{ManagerBuilder, Server};
@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::measured::Measured;
 use crate::servers::Servers;
 
-/// Measures the calls of a client, if metrics are compiled in.
+/// Enables metrics on a client. Fails without the `metrics` feature.
 pub(crate) fn client(manager: ManagerBuilder) -> Result<ManagerBuilder, Error> {
     #[cfg(feature = "metrics")]
     return Ok(manager.metrics(&gorums_runtime::metrics::Metrics::new()));
@@ -17,7 +17,7 @@ pub(crate) fn client(manager: ManagerBuilder) -> Result<ManagerBuilder, Error> {
     no_metrics(&manager)
 }
 
-/// Measures the calls of a server, if metrics are compiled in.
+/// Enables metrics on a server. Fails without the `metrics` feature.
 pub(crate) fn server(router: Router) -> Result<Router, Error> {
     #[cfg(feature = "metrics")]
     return Ok(router.metrics(&gorums_runtime::metrics::Metrics::new()));
@@ -25,7 +25,7 @@ pub(crate) fn server(router: Router) -> Result<Router, Error> {
     no_metrics(&router)
 }
 
-/// Counts the requests that a server gets, if metrics are compiled in.
+/// A server's request counter. It counts only with the `metrics` feature.
 #[derive(Default)]
 pub(crate) struct Requests {
     #[cfg(feature = "metrics")]
@@ -33,10 +33,10 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    /// Whether they are counted.
+    /// Whether this build counts requests.
     pub(crate) const COUNTED: bool = cfg!(feature = "metrics");
 
-    /// The server, whose requests are counted.
+    /// Attaches the counter to `server`.
     pub(crate) fn of(&self, server: Server) -> Server {
         #[cfg(feature = "metrics")]
         return server.metrics(&self.metrics);
@@ -44,7 +44,7 @@ impl Requests {
         server
     }
 
-    /// How many there were so far. Those to the process itself are among them.
+    /// Returns the number of requests so far, including those from the same process.
     pub(crate) fn so_far(&self) -> Option<u64> {
         #[cfg(feature = "metrics")]
         {
@@ -69,7 +69,7 @@ fn no_metrics<T>(_: &T) -> Result<T, Error> {
     Err(Error::NoMetrics)
 }
 
-/// What is compared.
+/// The statistics to compare.
 const FIGURES: [Figure; 4] = [
     Figure::PerSecond,
     Figure::P50,
@@ -77,7 +77,7 @@ const FIGURES: [Figure; 4] = [
     Figure::ServerCpu,
 ];
 
-/// Measures, and prints a table of what calls with metrics take, divided by what they take without.
+/// Prints the ratios of the results with metrics to those without.
 pub(crate) fn run(args: &args::Metrics) -> Result<(), Error> {
     let names = FIGURES.map(Figure::name).join(" | ");
     println!("| n | in flight | {names} |\n|---|---|---|---|---|---|");
@@ -109,8 +109,7 @@ fn setup(args: &args::Metrics, metrics: bool) -> Setup {
     }
 }
 
-/// Makes calls without metrics and with them, in turns. Returns the ratio of each figure: the median of those of the
-/// rounds, and the quarter of the rounds below and above it.
+/// Alternates runs with and without metrics. Returns the median and interquartile range of each ratio.
 fn compare(
     args: &args::Metrics,
     servers: &[(bool, Servers); 2],
@@ -119,7 +118,7 @@ fn compare(
     let mut ratios = FIGURES.map(|_| Vec::new());
     for round in 0..args.rounds {
         let mut measured = [None, None];
-        // Neither always comes first.
+        // Alternate the order to avoid bias.
         for place in [usize::from(round % 2), usize::from(1 - round % 2)] {
             let (metrics, servers) = &servers[place];
             let n = servers.grpc.len();

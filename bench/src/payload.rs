@@ -1,8 +1,8 @@
-//! What is sent.
+//! Request payloads.
 
 use crate::proto::Payload;
 
-/// A payload of this many bytes.
+/// Creates a payload of `bytes` bytes.
 pub(crate) fn of(bytes: usize) -> Payload {
     Payload {
         data: vec![0x5a; bytes].into(),

@@ -1,14 +1,14 @@
-//! How far a run is.
+//! Progress reporting.
 
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-/// Shows on standard error how many of the measurements are done, and which one is under way.
+/// A progress bar on standard error.
 pub(crate) struct Progress(ProgressBar);
 
 impl Progress {
-    /// Tells how many measurements there will be, and how long they take together.
+    /// Prints the number of measurements and their estimated total duration.
     pub(crate) fn begin(measurements: usize, together: Duration) -> Self {
         let seconds = together.as_secs();
         eprintln!(
@@ -23,7 +23,7 @@ impl Progress {
         Self(ProgressBar::new(measurements as u64).with_style(style))
     }
 
-    /// A measurement begins.
+    /// Shows the name of the current measurement.
     pub(crate) fn show(&self, what: String) {
         let Self(bar) = self;
         if bar.is_hidden() {
@@ -33,12 +33,12 @@ impl Progress {
         bar.set_message(what);
     }
 
-    /// A measurement has ended.
+    /// Marks one measurement as complete.
     pub(crate) fn step(&self) {
         self.0.inc(1);
     }
 
-    /// All have.
+    /// Finishes the progress bar.
     pub(crate) fn end(self) {
         self.0.finish_and_clear();
     }

@@ -1,4 +1,4 @@
-//! The servers: one program that all systems call, in separate processes.
+//! The echo server that all systems call, and its child processes.
 
 use std::io::{self, BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -20,13 +20,13 @@ use crate::storage::storage_gorums::{StorageReplica, StorageReplicaServer};
 use crate::storage::{ReadRequest, ReadResponse, WriteRequest, WriteResponse};
 use crate::{metered, tcp, usage};
 
-/// How many handlers of one client may wait at once.
-pub(crate) const MOST_HANDLERS: usize = 100_000;
+/// The maximum number of concurrent handlers per client.
+pub(crate) const MAX_HANDLERS: usize = 100_000;
 
-/// How many bytes a client may send on a connection to a slow server before they are read. The server's bound on unread
-/// small frames follows from it. With the default, the hand-written client, which sends two frames per call, exceeds
-/// that bound when `memory` makes thousands of calls at once.
-const WINDOW_OF_SLOW: u32 = 64 << 20;
+/// The HTTP/2 connection window of a slow server, from which h2 derives its limit on buffered small frames. The
+/// hand-written client sends two frames per call, and exceeds the default limit when `memory` starts thousands of
+/// calls.
+const SLOW_SERVER_WINDOW: u32 = 64 << 20;
 
 /// Echoes after a delay.
 #[derive(Clone, Copy)]
@@ -139,15 +139,16 @@ async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Resul
         .add_service(BareServer { delay })
         .max_message_size(usize::MAX)
         // A slow server must run all handlers that `memory` starts.
-        .stream_limits(StreamLimits::new().handlers(MOST_HANDLERS));
-    let router = match args.metrics {
-        true => metered::server(router)?,
-        false => router,
+        .stream_limits(StreamLimits::new().handlers(MAX_HANDLERS));
+    let router = if args.metrics {
+        metered::server(router)?
+    } else {
+        router
     };
     let server = GrpcServer::new(router)
         .configure(|server| match args.delay {
             0 => server,
-            _ => server.initial_connection_window_size(WINDOW_OF_SLOW),
+            _ => server.initial_connection_window_size(SLOW_SERVER_WINDOW),
         })
         .bind(&args.addr)
         .await?;
@@ -160,7 +161,7 @@ async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Resul
     Ok(())
 }
 
-/// Servers to call. Those that were started here end when this is dropped.
+/// The servers to call. Dropping this kills the processes that it spawned.
 pub(crate) struct Servers {
     processes: Vec<Child>,
     pub(crate) grpc: Vec<String>,
@@ -169,7 +170,8 @@ pub(crate) struct Servers {
 }
 
 impl Servers {
-    /// The first `n` remote servers, or `n` new ones, the last of which has a delay of `slow` milliseconds.
+    /// Uses the first `n` remote servers, or spawns `n` servers and delays the last one's replies by `slow`
+    /// milliseconds.
     pub(crate) fn start(setup: &Setup, n: usize, slow: u64) -> Result<Self, Error> {
         if !setup.remotes.is_empty() && slow > 0 {
             return Err(Error::SlowRemote);
@@ -177,7 +179,7 @@ impl Servers {
         Self::start_with(setup, n, |number| if number == n { slow } else { 0 })
     }
 
-    /// The same, where `delay` gives the delay of each new server, from 1 to `n`.
+    /// Like [`start`](Self::start), but `delay` returns the delay of each spawned server, numbered from 1.
     pub(crate) fn start_with(
         setup: &Setup,
         n: usize,
@@ -201,7 +203,7 @@ impl Servers {
         Ok(servers)
     }
 
-    /// The arguments with which another process calls these servers.
+    /// Returns the arguments that point a child process at these servers.
     pub(crate) fn setup(&self, setup: &Setup) -> Setup {
         Setup {
             remotes: self.grpc.clone(),
@@ -226,7 +228,9 @@ impl Servers {
         for _ in 0..replicas {
             let line = lines.next().unwrap_or_else(|| Ok(String::new()))?;
             let Some((grpc, tcp)) = line.split_once(' ') else {
-                return Err(io::Error::other("it does not print where it listens"));
+                return Err(io::Error::other(
+                    "the server did not print its listen addresses",
+                ));
             };
             self.grpc.push(grpc.to_string());
             self.tcp.push(tcp.to_string());
@@ -234,7 +238,7 @@ impl Servers {
         Ok(())
     }
 
-    /// The servers' CPU time, where it is known.
+    /// Returns the servers' total CPU time, if available.
     pub(crate) fn cpu(&self) -> Option<Duration> {
         if self.pids.is_empty() {
             return None;
@@ -243,7 +247,7 @@ impl Servers {
     }
 }
 
-/// The first `n` addresses, if any are given.
+/// Returns the first `n` addresses, if any are given.
 fn first(addresses: &[String], n: usize, option: &'static str) -> Result<Vec<String>, Error> {
     if !addresses.is_empty() && addresses.len() < n {
         return Err(Error::TooFewRemotes {
@@ -258,7 +262,7 @@ fn first(addresses: &[String], n: usize, option: &'static str) -> Result<Vec<Str
 impl Drop for Servers {
     fn drop(&mut self) {
         for process in &mut self.processes {
-            // A server that has already ended cannot be killed.
+            // The process may have exited already.
             let _ = process.kill();
             let _ = process.wait();
         }

@@ -6,7 +6,7 @@ use crate::args::System::{self, Bare, Grpc, Streams, Tcp, Tonic};
 use crate::compare::Figure::{self, Allocations, ClientCpu, P50, PerSecond, ServerCpu};
 use crate::compare::{Cell, Comparison, Load, SLOW, WAITING};
 
-/// A bound on a figure.
+/// A bound on a statistic.
 #[derive(Clone, Copy, Debug)]
 struct Target {
     system: System,
@@ -16,11 +16,11 @@ struct Target {
 
 #[derive(Clone, Copy, Debug)]
 enum What {
-    /// A figure in a setting, relative to that of another system.
+    /// A statistic in one setting, relative to another system.
     Ratio(Figure, System, Setting),
     /// The client's allocations per call in a setting, without those for the payload and for decoded replies.
     OwnAllocations(Setting),
-    /// The same in one setting, minus that in another.
+    /// The difference in those allocations between two settings.
     MoreAllocations(Setting, Setting),
     /// The 99th percentile with one slow replica, relative to that with none, at a fixed rate.
     SlowReplica,
@@ -35,7 +35,7 @@ enum Bound {
     AtLeast(f64),
 }
 
-/// Servers, bytes of the payload, and calls in flight.
+/// The server count, payload size and number of calls in flight.
 #[derive(Clone, Copy, Debug)]
 struct Setting(usize, usize, u32);
 
@@ -57,7 +57,7 @@ const fn at_least(system: System, what: What, bound: f64) -> Target {
     }
 }
 
-/// Latency and client CPU of a system with one call in flight, at both small payloads.
+/// Returns the latency and client CPU targets for one call in flight, at both small payload sizes.
 const fn one_call(system: System, n: usize, bound: f64) -> [Target; 4] {
     let (small, kibibyte) = (Setting(n, 16, 1), Setting(n, 1024, 1));
     [
@@ -87,7 +87,7 @@ const MANY_CALLS: [Target; 6] = {
     ]
 };
 
-/// What our own machinery and HTTP/2 cost.
+/// Targets for the overhead of the runtime and of HTTP/2.
 const OVERHEAD: [Target; 5] = {
     let (one, many) = (Setting(3, 16, 1), Setting(3, 16, 64));
     [
@@ -111,7 +111,7 @@ const RESOURCES: [Target; 6] = {
     ]
 };
 
-/// A target and the measured figure.
+/// A target and the measured value.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct Checked {
     pub(crate) target: String,
@@ -120,7 +120,7 @@ pub(crate) struct Checked {
     pub(crate) met: bool,
 }
 
-/// The targets whose figures `comparison` has.
+/// Checks the targets that `comparison` covers.
 pub(crate) fn check(comparison: &Comparison) -> Vec<Checked> {
     let all = ONE_CALL
         .iter()
@@ -171,7 +171,7 @@ impl Target {
     }
 
     fn checked(&self, measured: f64) -> Checked {
-        // Rounded as printed: calls in flight at the start and the end of the count cost a little.
+        // Round as printed: calls in flight at either end of the measurement add a small error.
         let measured = (measured * 100.0).round() / 100.0;
         let (bound, met) = match self.bound {
             Bound::AtMost(bound) => (format!("at most {bound}"), measured <= bound),
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bound_from_below_is_missed_below() {
+    fn value_below_a_lower_bound_misses_the_target() {
         let mut comparison = comparison();
         comparison.cells[0].load = Load::Concurrency(64);
         let checked = check(&comparison);
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn our_own_machinery_is_measured_against_bare_streams() {
+    fn runtime_overhead_is_measured_against_bare_streams() {
         let mut comparison = comparison();
         let latency = "node streams: p50 / bare, n=3, 16 B, c=1";
         let checked = check(&comparison);
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_run_does_not_cover_is_not_checked() {
+    fn unmeasured_targets_are_skipped() {
         let mut comparison = comparison();
         comparison.cells.clear();
         comparison.slow.clear();

@@ -1,4 +1,4 @@
-//! Raw TCP frames: the lower bound. A frame is its length, the number of its call, and the payload.
+//! The raw TCP baseline. A frame consists of its length, a call id and the payload.
 
 use std::collections::HashMap;
 use std::io;
@@ -12,7 +12,7 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, oneshot};
 
-/// The bytes of a frame's length and number.
+/// The size of a frame header: the length and the call id.
 const HEAD: usize = 12;
 
 /// Echoes frames.
@@ -42,14 +42,14 @@ async fn echo(stream: TcpStream, delay: Duration) -> io::Result<()> {
     Ok(())
 }
 
-/// The length of the first frame, if it is complete.
+/// Returns the length of the first frame, if it is complete.
 fn frame_len(mut bytes: &[u8]) -> Option<usize> {
     let available = bytes.len();
     let len = HEAD + bytes.try_get_u32().ok()? as usize;
     (available >= len).then_some(len)
 }
 
-/// Calls servers of raw TCP.
+/// A client of raw TCP servers.
 #[derive(Clone)]
 pub(crate) struct TcpClient {
     nodes: Arc<[Arc<Outgoing>]>,
@@ -57,7 +57,7 @@ pub(crate) struct TcpClient {
     quorum: usize,
 }
 
-/// The calls that wait for replies, by number.
+/// The in-flight calls, by id.
 #[derive(Default)]
 struct Calls {
     waiting: Mutex<HashMap<u64, Waiting>>,
@@ -173,7 +173,7 @@ impl Calls {
         if call.missing == 0
             && let Some(call) = waiting.remove(&number)
         {
-            // The caller may have given up.
+            // The caller may have cancelled the call.
             let _ = call.decided.send(payload);
         }
     }

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-/// The CPU time of this process.
+/// Returns the CPU time of this process.
 pub(crate) fn cpu() -> Option<Duration> {
     cpu_time::ProcessTime::try_now()
         .ok()
         .map(|time| time.as_duration())
 }
 
-/// The CPU time of another process; none if there is no such process, or the system is not Linux.
+/// Returns the CPU time of another process, or `None` if it does not exist or the OS is not Linux.
 pub(crate) fn cpu_of(process: u32) -> Option<Duration> {
     #[cfg(target_os = "linux")]
     {
@@ -24,19 +24,19 @@ pub(crate) fn cpu_of(process: u32) -> Option<Duration> {
     }
 }
 
-/// Makes the calling thread's sleeps end on time: by default, Linux may add 50 microseconds.
+/// Minimizes the calling thread's timer slack, which is 50 microseconds by default on Linux.
 pub(crate) fn wake_on_time() {
-    // Where this fails, open loops are late by that much.
+    // On failure, open loops keep the default slack.
     #[cfg(target_os = "linux")]
     let _ = nix::sys::prctl::set_timerslack(1);
 }
 
-/// The resident memory of this process, in bytes; none where there is no `/proc`.
+/// Returns this process's resident memory in bytes, or `None` without `/proc`.
 pub(crate) fn memory() -> Option<u64> {
     status("VmRSS:")
 }
 
-/// The peak memory of this process, in bytes; none where there is no `/proc`.
+/// Returns this process's peak memory in bytes, or `None` without `/proc`.
 pub(crate) fn peak_memory() -> Option<u64> {
     status("VmHWM:")
 }
@@ -48,7 +48,7 @@ fn status(name: &str) -> Option<u64> {
     Some(kibibytes * 1024)
 }
 
-/// The number of allocations, if they are counted.
+/// Returns the number of allocations, if they are counted.
 pub(crate) fn allocations() -> Option<usize> {
     #[cfg(feature = "allocations")]
     return Some(crate::ALLOCATOR.stats().allocations);
@@ -56,7 +56,7 @@ pub(crate) fn allocations() -> Option<usize> {
     None
 }
 
-/// The bytes that are allocated now, if they are counted.
+/// Returns the number of bytes currently allocated, if they are counted.
 pub(crate) fn allocated() -> Option<u64> {
     #[cfg(feature = "allocations")]
     {
@@ -70,7 +70,7 @@ pub(crate) fn allocated() -> Option<u64> {
     None
 }
 
-/// A description of the machine.
+/// Describes the machine.
 pub(crate) fn machine() -> String {
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     let cpuinfo = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_processor_time_of_this_process_is_known_by_its_number_too() {
+    fn cpu_time_is_available_by_pid() {
         let own = cpu().expect("all systems tell it");
         if let Some(by_number) = cpu_of(std::process::id()) {
             assert!(by_number >= own);
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn the_most_memory_is_no_less_than_what_there_is() {
+    fn peak_memory_is_at_least_current_memory() {
         if let Some(memory) = memory() {
             assert!(memory > 0);
             assert!(peak_memory() >= Some(memory));

@@ -1,4 +1,4 @@
-//! The program, from the outside. The tests do not check the figures, only that there are some.
+//! Tests of the command line. They check that results are reported, not their values.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Output, Stdio};
@@ -12,7 +12,7 @@ fn bench(arguments: &[&str]) -> Output {
         .expect("the program starts")
 }
 
-/// The output of the program, which must succeed.
+/// Runs the program, expects success and returns its output.
 fn succeed(arguments: &[&str]) -> String {
     let output = bench(arguments);
     let errors = String::from_utf8_lossy(&output.stderr);
@@ -20,14 +20,14 @@ fn succeed(arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).expect("it is text")
 }
 
-/// The errors of the program, which must fail.
+/// Runs the program, expects failure and returns its error output.
 fn fail(arguments: &[&str]) -> String {
     let output = bench(arguments);
     assert!(!output.status.success(), "{arguments:?}");
     String::from_utf8(output.stderr).expect("it is text")
 }
 
-/// The shortest of measurements.
+/// Arguments for a very short measurement.
 const SHORT: [&str; 4] = ["--duration", "50", "--warmup", "10"];
 
 fn run(arguments: &[&str]) -> Value {
@@ -35,7 +35,7 @@ fn run(arguments: &[&str]) -> Value {
     serde_json::from_str(&succeed(&arguments)).expect("it is JSON")
 }
 
-/// A server that ends with the test.
+/// A server process that is killed on drop.
 struct Server(Child, String, String);
 
 impl Server {
@@ -123,7 +123,7 @@ fn the_memory_of_calls_that_wait_is_measured() {
 }
 
 #[test]
-fn calls_that_are_answered_do_not_wait() {
+fn memory_measurement_fails_if_calls_complete() {
     let server = Server::start();
     let error = fail(&["memory", "-n", "1", "--calls", "10", "--remotes", &server.1]);
     assert!(
@@ -174,7 +174,7 @@ fn a_comparison_is_shown_and_written() {
 }
 
 #[test]
-fn a_comparison_leaves_out_what_servers_elsewhere_do_not_speak() {
+fn comparison_skips_systems_that_remote_servers_lack() {
     let server = Server::start();
     let output = bench(
         &[
@@ -192,7 +192,7 @@ fn a_comparison_leaves_out_what_servers_elsewhere_do_not_speak() {
 }
 
 #[test]
-fn servers_elsewhere_are_measured_by_their_processes() {
+fn remote_server_cpu_is_measured_by_pid() {
     let server = Server::start();
     let pid = server.0.id().to_string();
     let elsewhere = [
@@ -213,17 +213,17 @@ fn servers_elsewhere_are_measured_by_their_processes() {
 }
 
 #[test]
-fn what_cannot_be_measured_is_told() {
+fn unsupported_measurements_are_reported() {
     let server = Server::start();
     let one: &str = &server.1;
     let cases: [(&[&str], &str); 8] = [
         (
             &["run", "--remotes", one],
-            "the calls need 3 servers, and --remotes names 1; name all, or lower -n",
+            "3 servers are required, but --remotes lists 1; add addresses or lower -n",
         ),
         (
             &["run", "--remotes", one, "-n", "1", "--system", "tcp"],
-            "raw TCP needs servers of this program: give their TCP addresses with --tcp-remotes",
+            "raw TCP requires gorums-bench servers; pass their TCP addresses with --tcp-remotes",
         ),
         (
             &["run", "--remotes", one, "-n", "1", "--slow", "5"],
@@ -231,11 +231,11 @@ fn what_cannot_be_measured_is_told() {
         ),
         (
             &["run", "-q", "4"],
-            "3 servers have no quorum of 4; -q takes 1 to 3",
+            "invalid quorum size 4 for 3 servers; -q must be between 1 and 3",
         ),
         (
             &["run", "--system", "tonic", "--call", "multicast"],
-            "tonic by hand has no multicast, only quorum calls",
+            "tonic by hand supports only quorum calls (requested: multicast)",
         ),
         (
             &["run", "--remotes", "nowhere", "-n", "1"],
@@ -255,7 +255,7 @@ fn what_cannot_be_measured_is_told() {
         ),
         (
             &["compare", "--rounds", "1", "--no-extras", "--remotes", one],
-            "the calls need 3 servers, and --remotes names 1",
+            "3 servers are required, but --remotes lists 1",
         ),
     ];
     for (arguments, expected) in cases {
@@ -278,16 +278,16 @@ fn a_file_that_cannot_be_written_is_named() {
 }
 
 #[test]
-fn wrong_arguments_are_told() {
+fn invalid_arguments_are_reported() {
     for (arguments, expected) in [
         (&["run", "-c", "1", "-r", "1"][..], "cannot be used with"),
         (&["run", "-n", "0"], "0 is not in 1.."),
         (&["run", "--system", "other"], "[possible values: streams"),
         (&["thrifty", "--late-share", "1.5"], "1.5 is not in 0..=1"),
-        (&["thrifty", "--late-share", "few"], "it is not a number"),
+        (&["thrifty", "--late-share", "few"], "not a number"),
         (
             &["thrifty", "--hedge-at", "1"],
-            "1 is not above 0 and below 1",
+            "1 is not strictly between 0 and 1",
         ),
     ] {
         let error = fail(arguments);
@@ -412,7 +412,7 @@ fn replicated_systems_are_measured_beside_their_floors() {
 }
 
 #[test]
-fn systems_on_a_disk_that_is_not_there_are_not_measured() {
+fn missing_state_directory_is_reported() {
     let error = fail(&["systems", "--state", "disk", "--dir", "/no/such/directory"]);
     let expected = "cannot create a directory in /no/such/directory";
     assert!(error.contains(expected), "{error}");

@@ -1,4 +1,4 @@
-//! The messages of node streams.
+//! Encoding and decoding of node stream messages.
 
 use bytes::Bytes;
 use gorums_runtime::MethodDescriptor;
@@ -9,22 +9,22 @@ use super::proto::Payload;
 
 pub(super) static METHOD: MethodDescriptor = MethodDescriptor::new("/bench.Bench/Echo");
 
-/// A request of this many bytes.
+/// Creates a request of `bytes` bytes.
 pub(crate) fn request(bytes: usize) -> Payload {
     payload(bytes)
 }
 
-/// The request as it is sent.
+/// Encodes a request.
 pub(crate) fn encoded(request: &Payload) -> Encoded {
     encode(12_345, &METHOD, request).expect("it is small")
 }
 
-/// A request of this many bytes, as it is received.
+/// Returns the wire form of a request of `bytes` bytes.
 pub(crate) fn received(bytes: usize) -> Bytes {
     Bytes::copy_from_slice(encoded(&request(bytes)).as_ref())
 }
 
-/// The payload of a received message.
+/// Decodes a message and returns its payload.
 pub(crate) fn decoded(message: Bytes) -> Bytes {
     decode(&message).expect("it is a message")
 }

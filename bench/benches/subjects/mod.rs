@@ -13,7 +13,7 @@ pub(crate) mod proto {
     gorums_runtime::include_proto!("bench");
 }
 
-/// A payload of this many bytes.
+/// Creates a payload of `bytes` bytes.
 fn payload(bytes: usize) -> proto::Payload {
     proto::Payload {
         data: vec![0x5a; bytes].into(),

@@ -13,7 +13,7 @@ use super::proto::bench_gorums::{
     BenchConfiguration, BenchQuorumSpec, BenchReplica, BenchReplicaServer,
 };
 
-/// Calls before the measured ones, so that all first allocations have been made.
+/// Warm-up calls, which keep one-time allocations out of the measurement.
 const WARMUP: usize = 200;
 
 struct Echo;
@@ -35,7 +35,7 @@ impl BenchReplica for Echo {
         Ok(request)
     }
 
-    /// Like a handler that waits for another task.
+    /// Simulates a handler that waits for another task.
     async fn echo_node(&self, ctx: &Context, request: Payload) -> Result<Payload, Status> {
         ctx.release_while(tokio::task::yield_now()).await;
         Ok(request)
@@ -83,7 +83,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Of `n` replicas, on node streams.
+    /// Starts `n` replicas and connects to them over node streams.
     pub(crate) fn start(n: u32) -> Self {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.expect("there is a runtime");
@@ -99,7 +99,7 @@ impl Cluster {
         cluster
     }
 
-    /// The same, whose calls have a deadline.
+    /// Like [`start`](Self::start), but every call has a deadline.
     pub(crate) fn with_deadlines(n: u32) -> Self {
         let mut cluster = Self::start(n);
         let options = CallOptions::new().with_timeout(Duration::from_secs(60));
@@ -108,7 +108,7 @@ impl Cluster {
         cluster
     }
 
-    /// This many calls to one node, one after the other. Their handlers wait.
+    /// Makes sequential calls to one node, whose handler yields before it replies.
     pub(crate) fn call_one(&self, calls: usize) {
         let node = self.bench.nodes().next().expect("there is a node");
         self.runtime.block_on(async {
@@ -119,7 +119,7 @@ impl Cluster {
         });
     }
 
-    /// This many calls, one after the other.
+    /// Makes sequential quorum calls.
     pub(crate) fn call(&self, calls: usize) {
         self.runtime.block_on(async {
             for _ in 0..calls {

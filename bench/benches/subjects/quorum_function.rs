@@ -2,13 +2,13 @@
 
 use gorums_runtime::{NodeId, Replies};
 
-/// A state with the time at which it was written.
+/// A timestamped state.
 #[derive(Debug)]
 pub(crate) struct State {
     pub(crate) timestamp: u64,
 }
 
-/// The replies of `n` nodes, the newest in the middle.
+/// Returns the replies of `n` nodes, with the newest in the middle.
 pub(crate) fn states(n: u32) -> Vec<(NodeId, State)> {
     let timestamp = |node| u64::from(n / 2).abs_diff(u64::from(node));
     (1..=n)
@@ -19,7 +19,7 @@ pub(crate) fn states(n: u32) -> Vec<(NodeId, State)> {
         .collect()
 }
 
-/// The newest state of a majority.
+/// Returns the newest state among a majority.
 pub(crate) fn decide(states: Vec<(NodeId, State)>) -> Option<State> {
     let quorum = states.len() / 2 + 1;
     let mut replies = Replies::default();

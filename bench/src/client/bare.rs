@@ -1,5 +1,5 @@
-//! Quorum calls over one tonic stream per node, and nothing else: no limits, errors, deadlines or latencies. What node
-//! streams cost beyond this is our own machinery.
+//! Quorum calls over one bare tonic stream per node, without limits, error handling, deadlines or latency tracking.
+//! This is the baseline for the overhead of node streams.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -61,7 +61,7 @@ impl Bare {
     }
 }
 
-/// Opens a stream that sends what is in the queue.
+/// Opens a stream that sends the messages in `queue`.
 async fn open(address: &str, queue: Arc<Queue>) -> Result<Streaming<Bytes>, Error> {
     let mut client = Grpc::new(channel(address).await?).max_decoding_message_size(usize::MAX);
     let failed = |source| Error::Connect {
@@ -109,7 +109,7 @@ impl Queue {
     }
 }
 
-/// What a stream sends: all that waits, and then again.
+/// Returns a stream that drains the queue in batches.
 fn messages(queue: Arc<Queue>) -> impl Stream<Item = Bytes> + Send {
     let mut taken = VecDeque::new();
     let mut has_yielded = false;
@@ -133,38 +133,38 @@ fn messages(queue: Arc<Queue>) -> impl Stream<Item = Bytes> + Send {
     })
 }
 
-/// The calls that wait for replies, each in a place with a lock of its own.
+/// A slab of in-flight calls, with one lock per slot.
 #[derive(Default)]
 struct Calls {
-    /// The first row has one place, and each other twice as many as the one before. No place moves when there are more.
+    /// Row `i` has `2^i` slots, so existing slots never move when the slab grows.
     rows: [OnceLock<Box<[Mutex<Call>]>>; 32],
-    /// For each free place, the number of its next call.
+    /// The next call id of each free slot.
     free: Mutex<Vec<u64>>,
 }
 
 struct Call {
-    /// The place, and above it how many calls had the place before.
+    /// The call id: the slot index in the low 32 bits, and the slot's generation above them.
     number: u64,
     replies: Vec<Bytes>,
     caller: Option<Waker>,
 }
 
-/// How much greater the number of the next call in the same place is.
+/// The increment that advances a call id by one generation.
 const NEXT: u64 = 1 << 32;
 
 impl Calls {
-    /// The number of a new call.
+    /// Allocates a slot and returns the call id.
     fn begin(&self) -> u64 {
         let mut free = lock(&self.free);
         let number = free.pop();
         number.unwrap_or_else(|| self.add_row(&mut free))
     }
 
-    /// Returns the first place of a new row, and adds the others to `free`.
+    /// Adds a row. Returns its first slot and pushes the others to `free`.
     fn add_row(&self, free: &mut Vec<u64>) -> u64 {
         let rows = self.rows.iter().take_while(|row| row.get().is_some());
         let row = rows.count();
-        let places = 1 << row..2 << row;
+        let slots = 1 << row..2 << row;
         let call = |number| {
             Mutex::new(Call {
                 number,
@@ -172,17 +172,17 @@ impl Calls {
                 caller: None,
             })
         };
-        self.rows[row].get_or_init(|| places.clone().map(call).collect());
-        free.extend(places.skip(1));
+        self.rows[row].get_or_init(|| slots.clone().map(call).collect());
+        free.extend(slots.skip(1));
         1 << row
     }
 
-    /// None if the call has ended.
+    /// Returns `None` if the call has completed.
     fn get(&self, number: u64) -> Option<MutexGuard<'_, Call>> {
-        let place = number as u32;
-        let row = place.checked_ilog2()?;
-        let places = self.rows[row as usize].get()?;
-        let call = lock(&places[(place - (1 << row)) as usize]);
+        let slot = number as u32;
+        let row = slot.checked_ilog2()?;
+        let slots = self.rows[row as usize].get()?;
+        let call = lock(&slots[(slot - (1 << row)) as usize]);
         (call.number == number).then_some(call)
     }
 
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_reply_does_not_count_for_the_next_call_in_its_place() {
+    fn late_reply_is_ignored_after_slot_reuse() {
         let (calls, cx) = (Calls::default(), Context::from_waker(Waker::noop()));
         let first = calls.begin();
         calls.take_in(reply(first));
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn replies_to_no_call_are_ignored() {
+    fn replies_to_unknown_calls_are_ignored() {
         let calls = Calls::default();
         let number = calls.begin();
         for other in [0, number + 1, number + NEXT, u64::MAX] {
@@ -284,7 +284,7 @@ mod tests {
         tokio::spawn(server.serve());
         let opened = open(&address, Arc::default()).await;
         let error = opened.expect_err("it is another server").to_string();
-        let expected = format!("{address} has no bare streams; start it with ");
+        let expected = format!("{address} does not support bare streams; start it with ");
         assert!(error.starts_with(&expected), "{error}");
     }
 }

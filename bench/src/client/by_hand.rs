@@ -32,7 +32,7 @@ impl ByHand {
         })
     }
 
-    /// One call to all servers, until a quorum has replied.
+    /// Calls all servers and waits for a quorum of replies.
     pub(crate) fn call(
         &self,
         payload: &Payload,

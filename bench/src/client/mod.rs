@@ -16,13 +16,13 @@ use bare::Bare;
 use by_hand::ByHand;
 use ours::Ours;
 
-/// A way to make calls of a client.
+/// A load generator.
 pub(crate) trait Load {
-    /// The result.
+    /// The handle to the running load.
     type Output;
 
-    /// Makes calls with a function for one system and one type of call. The compiler then specialises each, and none
-    /// pays for the state of another's calls.
+    /// Generates load with `call`. It is generic so that each system and call type is monomorphized, and none pays for
+    /// the size of another's futures.
     fn of<C, F>(self, call: C) -> Self::Output
     where
         C: Fn(&Payload) -> F + Clone + Send + Sync + 'static,
@@ -64,10 +64,10 @@ impl Client {
         }
     }
 
-    /// Makes calls of one type under a load.
-    pub(crate) fn put_under<L: Load>(self, load: L, call: Call) -> L::Output {
+    /// Runs `load` with calls of one type.
+    pub(crate) fn run_load<L: Load>(self, load: L, call: Call) -> L::Output {
         match self {
-            Self::Ours(ours) => ours.put_under(load, call),
+            Self::Ours(ours) => ours.run_load(load, call),
             Self::ByHand(client) => load.of(move |payload| client.call(payload)),
             Self::Bare(client) => load.of(move |payload| client.call(&payload.data)),
             Self::Tcp(client) => load.of(move |payload| client.call(&payload.data)),
@@ -78,7 +78,7 @@ impl Client {
         }
     }
 
-    /// An error unless the system has this type of call.
+    /// Checks that the system supports the call type.
     pub(crate) fn check(system: System, call: Call) -> Result<(), Error> {
         match (system, call) {
             (System::Streams | System::Grpc, _) | (_, Call::Quorum) => Ok(()),
@@ -90,10 +90,10 @@ impl Client {
     }
 }
 
-/// A connection to a server, for the clients that use tonic themselves.
+/// Connects to a server, for the clients that use tonic directly.
 ///
-/// HTTP/2's limits on resets are raised: a call by hand that has its quorum drops the remaining requests, and with the
-/// default limits the connection breaks at a few thousand calls per second.
+/// The HTTP/2 reset limits are raised: a hand-written call drops its remaining requests once it has a quorum, and with
+/// the default limits the connection fails at a few thousand calls per second.
 async fn channel(address: &str) -> Result<Channel, Error> {
     let error = |source: tonic::transport::Error| Error::Connect {
         address: address.to_string(),
@@ -109,7 +109,7 @@ async fn channel(address: &str) -> Result<Channel, Error> {
         .map_err(error)
 }
 
-/// The text of an error, computed only when there is one.
+/// Formats an error.
 fn text(error: impl std::fmt::Display) -> String {
     error.to_string()
 }
@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_ours_have_other_calls_than_quorum_calls() {
+    fn baselines_support_only_quorum_calls() {
         for system in System::ALL {
             assert!(Client::check(system, Call::Quorum).is_ok());
             let ours = matches!(system, System::Streams | System::Grpc);

@@ -1,4 +1,4 @@
-//! Calls by the generated code.
+//! The gorums-rs client, which uses generated code.
 
 use std::future::IntoFuture;
 use std::time::SystemTime;
@@ -16,7 +16,7 @@ use crate::servers::Servers;
 use crate::storage::storage_gorums::{StorageConfiguration, StorageQuorumSpec};
 use crate::storage::{ReadRequest, ReadResponse, WriteRequest, WriteResponse};
 
-/// Decides by a number of replies.
+/// A quorum spec that waits for a fixed number of replies.
 #[derive(Debug)]
 pub(crate) struct Count(usize);
 
@@ -69,7 +69,7 @@ impl StorageQuorumSpec for Count {
     }
 }
 
-/// The services on all servers, and on the first.
+/// Stubs for all servers, and for the first server alone.
 pub(crate) struct Ours {
     bench: BenchConfiguration<Count>,
     first: BenchNode,
@@ -94,9 +94,10 @@ impl Ours {
             .addresses(servers.grpc.clone())
             .transport(transport)
             .max_message_size(usize::MAX);
-        let manager = match metrics {
-            true => metered::client(manager)?,
-            false => manager,
+        let manager = if metrics {
+            metered::client(manager)?
+        } else {
+            manager
         };
         let manager = manager.connect().await?;
         let bench = BenchConfiguration::new(manager.configuration()).with_spec(Count(quorum));
@@ -110,7 +111,7 @@ impl Ours {
         })
     }
 
-    pub(crate) fn put_under<L: Load>(self, load: L, call: Call) -> L::Output {
+    pub(crate) fn run_load<L: Load>(self, load: L, call: Call) -> L::Output {
         let Self {
             bench,
             first,

@@ -1,11 +1,11 @@
-//! The figures that are compared.
+//! The statistics on which systems are compared.
 
 use serde::Serialize;
 
 use super::Summary;
 use crate::measured::Measured;
 
-/// A figure for which ratios between systems are computed.
+/// A statistic on which systems are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Figure {
     PerSecond,
@@ -17,7 +17,7 @@ pub(crate) enum Figure {
 }
 
 impl Figure {
-    /// The figures that are printed.
+    /// The statistics that tables show.
     pub(crate) const SHOWN: [Self; 5] = [
         Self::PerSecond,
         Self::P50,
@@ -49,7 +49,7 @@ impl Figure {
     }
 }
 
-/// The median, the minimum and the maximum of some figures.
+/// The median, minimum and maximum of a sample.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Spread {
     pub(crate) median: f64,
@@ -58,7 +58,7 @@ pub(crate) struct Spread {
 }
 
 impl Spread {
-    /// None if there are no figures.
+    /// Returns `None` for an empty sample.
     pub(crate) fn of(figures: impl IntoIterator<Item = f64>) -> Option<Self> {
         let mut figures: Vec<_> = figures.into_iter().collect();
         figures.sort_by(f64::total_cmp);
@@ -69,8 +69,8 @@ impl Spread {
         })
     }
 
-    /// Of the ratio between two systems, or of one system in two settings. Each ratio is of two consecutive
-    /// measurements, so that other load on the machine affects both.
+    /// Computes the spread of the per-round ratios. Each ratio compares two consecutive measurements, so that
+    /// background load affects both alike.
     pub(crate) fn of_ratio(of: &Summary, to: &Summary, figure: Figure) -> Option<Self> {
         let rounds = of.rounds.iter().zip(&to.rounds);
         let ratios = rounds.filter_map(|(of, to)| {
@@ -81,7 +81,7 @@ impl Spread {
     }
 }
 
-/// The median of sorted figures.
+/// Returns the median of a sorted sample.
 pub(super) fn median(sorted: &[f64]) -> Option<f64> {
     let upper = sorted.get(sorted.len() / 2)?;
     let lower = sorted.get((sorted.len() - 1) / 2)?;
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn ratios_are_of_the_measurements_of_one_round() {
+    fn ratios_are_computed_per_round() {
         let of = summary(&[10.0, 200.0, 30.0]);
         let to = summary(&[5.0, 100.0, 10.0]);
         let ratio = Spread::of_ratio(&of, &to, Figure::PerSecond).expect("there are rounds");
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_measured_has_no_ratio() {
+    fn missing_values_have_no_ratio() {
         let (of, to) = (summary(&[1.0]), summary(&[0.0]));
         assert_eq!(Spread::of_ratio(&of, &to, Figure::Allocations), None);
         assert_eq!(Spread::of_ratio(&of, &to, Figure::PerSecond), None);

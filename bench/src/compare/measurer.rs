@@ -12,25 +12,25 @@ use crate::memory::Waiting;
 use crate::progress::Progress;
 use crate::servers::Servers;
 
-/// How long a process takes to start, to connect and to end.
+/// The estimated time for a process to start, connect and exit.
 const START: Duration = Duration::from_millis(60);
 
-/// How long a measurement of memory takes.
+/// The estimated duration of a memory measurement.
 const WAITING: Duration = Duration::from_millis(1_500);
 
-/// How many times longer a measurement takes whose 99th percentile is compared, since that needs many calls.
+/// The duration multiplier for p99 comparisons, which need more samples.
 pub(super) const LONG: u64 = 6;
 
 /// The measurements to make.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Planned {
     pub(super) calls: usize,
-    /// Of calls as well, but [`LONG`].
+    /// Call measurements that run [`LONG`] times as long.
     pub(super) long_calls: usize,
     pub(super) memory: usize,
 }
 
-/// Measures, and shows its progress.
+/// A runner of measurements that reports its progress.
 pub(super) struct Measurer<'a> {
     pub(super) args: &'a Compare,
     progress: Progress,
@@ -38,7 +38,7 @@ pub(super) struct Measurer<'a> {
     left_out: BTreeMap<System, String>,
 }
 
-/// How calls of a setting are made.
+/// The offered load: a closed or an open loop.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Load {
@@ -67,9 +67,9 @@ impl<'a> Measurer<'a> {
         }
     }
 
-    /// Measures quorum calls of all systems in turn, in each round, on each of `variants`: servers with a name. Each
-    /// system gets a summary for each variant.
-    pub(super) fn by_turns<const N: usize>(
+    /// Measures the quorum calls of every system on each named set of servers, interleaving them in each round. Returns
+    /// one summary per system and variant.
+    pub(super) fn interleaved<const N: usize>(
         &mut self,
         variants: [(&str, &Servers); N],
         payload: usize,
@@ -98,7 +98,7 @@ impl<'a> Measurer<'a> {
         Ok(summaries.collect())
     }
 
-    /// Measures the memory of calls that wait.
+    /// Measures the memory usage of in-flight calls.
     pub(super) fn memory(&mut self, job: &Memory) -> Result<Option<Waiting>, Error> {
         let what = format!("{} calls that wait, {}", job.calls, job.system.name());
         self.run(job.system, what, job)
@@ -127,7 +127,7 @@ impl<'a> Measurer<'a> {
         Ok(measured)
     }
 
-    /// The reasons why systems were left out.
+    /// Returns the reasons why systems were skipped.
     pub(super) fn finish(self) -> Vec<String> {
         self.progress.end();
         let left_out = self.left_out.into_iter();
@@ -137,7 +137,7 @@ impl<'a> Measurer<'a> {
     }
 }
 
-/// Calls to `n` servers, until a majority has replied.
+/// Returns the arguments for majority calls to `n` servers.
 pub(super) fn quorum_calls(
     setup: Setup,
     system: System,

@@ -21,14 +21,14 @@ use measurer::{LONG, Measurer, Planned, quorum_calls};
 pub(crate) use process::run as run_process;
 pub(crate) use summary::Summary;
 
-/// The delay of the slow one of three servers, in milliseconds.
+/// The reply delay of the slow server, in milliseconds.
 pub(crate) const SLOW: u64 = 10;
 
-/// The rate at which a slow server is called. All systems keep up with it, and it is out of step with timers of
-/// milliseconds: in step, either all late replies of a round or none would arrive just when a call begins.
-const RATE_TO_SLOW: u64 = 970;
+/// Calls per second in the slow-server measurement. Every system sustains this rate, and it is out of phase with
+/// millisecond timers. In phase, either all or none of a round's late replies would coincide with the start of a call.
+const SLOW_SERVER_RATE: u64 = 970;
 
-/// The payload of those calls, and of the calls whose memory is measured.
+/// The payload size in the slow-server and memory measurements, in bytes.
 const PAYLOAD: usize = 16;
 
 /// How many calls are in flight when their memory is measured.
@@ -43,7 +43,7 @@ pub(crate) const RATIOS: [(System, System); 5] = [
     (System::Streams, System::Grpc),
 ];
 
-/// The results for all systems, and the machine.
+/// The results for all systems, with a description of the machine.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Comparison {
     pub(crate) machine: String,
@@ -51,8 +51,8 @@ pub(crate) struct Comparison {
     pub(crate) rounds: u16,
     /// How long each measurement took, in milliseconds.
     pub(crate) duration: u64,
-    /// The client's CPU time per call for measuring alone, in microseconds, at the highest concurrency. The figures of
-    /// all systems include it.
+    /// The benchmark's own CPU time per call at the highest concurrency, in microseconds. Every system's result
+    /// includes it.
     pub(crate) own_cpu: Option<f64>,
     pub(crate) cells: Vec<Cell>,
     pub(crate) slow: Vec<SlowCell>,
@@ -72,7 +72,7 @@ pub(crate) struct Cell {
     pub(crate) ratios: Vec<Ratios>,
 }
 
-/// One system's figures divided by another's.
+/// The ratios of one system's results to another's.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Ratios {
     pub(crate) of: System,
@@ -91,7 +91,7 @@ pub(crate) struct SlowCell {
     pub(crate) systems: Vec<(System, Slow)>,
 }
 
-/// How one system copes with a slow server.
+/// The results for one system with and without a slow server.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Slow {
     pub(crate) without: Summary,
@@ -101,7 +101,7 @@ pub(crate) struct Slow {
 }
 
 impl Cell {
-    /// The results for a system, if it was measured.
+    /// Returns the results for a system, if it was measured.
     pub(crate) fn system(&self, system: System) -> Option<&Summary> {
         let mut systems = self.systems.iter();
         systems
@@ -109,7 +109,7 @@ impl Cell {
             .map(|(_, summary)| summary)
     }
 
-    /// One system's figure divided by another's.
+    /// Returns the ratio of one system's result to another's.
     pub(crate) fn ratio(&self, of: System, to: System, figure: Figure) -> Option<Spread> {
         Spread::of_ratio(self.system(of)?, self.system(to)?, figure)
     }
@@ -165,20 +165,19 @@ pub(crate) fn run(args: &Compare) -> Result<(), Error> {
     }
     comparison.notes = measurer.finish();
     if remote && !args.no_extras {
-        let note =
-            "remote servers cannot be slowed down or silenced: these measurements are left out";
+        let note = "remote servers cannot be slowed down or silenced; skipped the slow-replica and memory measurements";
         comparison.notes.push(note.to_string());
     }
     comparison.targets = targets::check(&comparison);
     report::all(&comparison, args)
 }
 
-/// The cost of measuring itself.
+/// Measures the benchmark's own CPU time per call.
 fn own_cpu(args: &Compare) -> Result<Option<f64>, Error> {
     let most = args.concurrency.iter().copied().max().unwrap_or(1);
     let load = Load::Concurrency(most);
     let mut setup = args.setup.clone();
-    // It makes no calls, but a client needs servers.
+    // The idle client never connects, but it needs a server address.
     setup.remotes = vec!["127.0.0.1:1".to_string()];
     setup.tcp_remotes.clear();
     let run = quorum_calls(setup, System::Idle, 1, PAYLOAD, load);
@@ -186,7 +185,7 @@ fn own_cpu(args: &Compare) -> Result<Option<f64>, Error> {
     Ok(measured.client_cpu)
 }
 
-/// All numbers of servers, payloads and loads.
+/// Measures every combination of server count, payload size and load.
 fn matrix(measurer: &mut Measurer<'_>) -> Result<Vec<Cell>, Error> {
     let args = measurer.args;
     let mut cells = Vec::new();
@@ -210,7 +209,7 @@ fn matrix(measurer: &mut Measurer<'_>) -> Result<Vec<Cell>, Error> {
     Ok(cells)
 }
 
-/// All systems in one setting.
+/// Measures all systems in one setting.
 fn cell(
     measurer: &mut Measurer<'_>,
     servers: &Servers,
@@ -218,7 +217,7 @@ fn cell(
     load: Load,
 ) -> Result<Cell, Error> {
     let duration = measurer.args.setup.duration;
-    let systems = measurer.by_turns([("", servers)], payload, load, duration)?;
+    let systems = measurer.interleaved([("", servers)], payload, load, duration)?;
     let n = servers.grpc.len();
     let mut cell = Cell {
         n,
@@ -235,8 +234,7 @@ fn cell(
     Ok(cell)
 }
 
-/// One slow server of three, compared with none: in an open loop, in which all systems make the same number of calls,
-/// and with one call in flight.
+/// Measures the effect of one slow server out of three, both at a fixed rate and with one call in flight.
 fn one_slow(measurer: &mut Measurer<'_>) -> Result<Vec<SlowCell>, Error> {
     let setup = &measurer.args.setup;
     let (without, with) = (
@@ -245,9 +243,9 @@ fn one_slow(measurer: &mut Measurer<'_>) -> Result<Vec<SlowCell>, Error> {
     );
     let duration = LONG * setup.duration;
     let mut cells = Vec::new();
-    for load in [Load::Rate(RATE_TO_SLOW), Load::Concurrency(1)] {
+    for load in [Load::Rate(SLOW_SERVER_RATE), Load::Concurrency(1)] {
         let variants = [("", &without), (", one slow", &with)];
-        let systems = measurer.by_turns(variants, PAYLOAD, load, duration)?;
+        let systems = measurer.interleaved(variants, PAYLOAD, load, duration)?;
         let systems = systems.into_iter().map(|(system, [without, with])| {
             let p99 = Spread::of_ratio(&with, &without, Figure::P99);
             (system, Slow { without, with, p99 })
@@ -260,7 +258,7 @@ fn one_slow(measurer: &mut Measurer<'_>) -> Result<Vec<SlowCell>, Error> {
     Ok(cells)
 }
 
-/// The memory of calls that wait for replies.
+/// Measures the memory usage of in-flight calls.
 fn waiting(measurer: &mut Measurer<'_>) -> Result<Vec<(System, Waiting)>, Error> {
     let mut all = Vec::new();
     for system in System::ALL {
@@ -282,7 +280,7 @@ pub(crate) mod tests {
     use super::summary::tests::summary;
     use super::*;
 
-    /// A cell in which each system makes this many calls per second in its rounds.
+    /// Creates a cell from each system's throughput per round.
     pub(crate) fn cell_of(
         n: usize,
         payload: usize,
@@ -302,7 +300,7 @@ pub(crate) mod tests {
         cell
     }
 
-    /// A comparison of two settings, with all other results.
+    /// Creates a comparison with two settings and every optional result.
     pub(crate) fn comparison() -> Comparison {
         let rates: [(System, &[f64]); System::ALL.len()] = [
             (System::Streams, &[40.0, 50.0, 60.0]),
@@ -334,7 +332,7 @@ pub(crate) mod tests {
                 cell_of(3, 16, Load::Rate(10), rates),
             ],
             slow: vec![SlowCell {
-                load: Load::Rate(RATE_TO_SLOW),
+                load: Load::Rate(SLOW_SERVER_RATE),
                 systems: vec![
                     slow(System::Streams, &[10.0, 20.0], &[10.0, 20.0]),
                     slow(System::Grpc, &[20.0, 30.0], &[10.0, 15.0]),
@@ -350,7 +348,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn ratios_are_only_of_systems_that_were_measured() {
+    fn ratios_skip_unmeasured_systems() {
         let mut cell = comparison().cells.remove(0);
         assert_eq!(cell.ratios.len(), RATIOS.len());
         cell.systems.retain(|(system, _)| *system != System::Tonic);

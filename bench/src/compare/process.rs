@@ -1,4 +1,4 @@
-//! Measurements in separate processes.
+//! Runs measurements in child processes.
 
 use std::process::{Command, Stdio};
 
@@ -7,14 +7,13 @@ use serde::de::DeserializeOwned;
 use crate::args::{Memory, Run, Setup, name};
 use crate::error::Error;
 
-/// The measurement of a client process. A new process has fresh memory, and no connections or tasks left by another
-/// system.
+/// A measurement that runs in a child process, so that it inherits no memory, connections or tasks from another.
 pub(crate) trait Job {
-    /// Its command line, without the program.
+    /// Returns the command-line arguments, without the program name.
     fn arguments(&self) -> Vec<String>;
 }
 
-/// Runs a client to its end, and parses its output.
+/// Runs a job to completion and parses its output.
 pub(crate) fn run<T: DeserializeOwned>(job: &impl Job) -> Result<T, Error> {
     let program = std::env::current_exe().map_err(Error::Client)?;
     let output = Command::new(program)
@@ -119,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_measurement_is_told_to_its_process_whole() {
+    fn run_arguments_round_trip() {
         let mut run = Run {
             setup: setup(),
             system: System::Tcp,
@@ -141,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_measurement_of_memory_is_told_to_its_process_whole() {
+    fn memory_arguments_round_trip() {
         let memory = Memory {
             setup: setup(),
             system: System::Grpc,

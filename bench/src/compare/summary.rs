@@ -8,7 +8,7 @@ use crate::measured::Measured;
 /// The results of several rounds.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Summary {
-    /// Of each figure.
+    /// The median of each statistic, computed independently.
     pub(crate) median: Measured,
     pub(crate) min: Measured,
     pub(crate) max: Measured,
@@ -16,7 +16,7 @@ pub(crate) struct Summary {
 }
 
 impl Summary {
-    /// None if there are no rounds.
+    /// Returns `None` if there are no rounds.
     pub(crate) fn of(rounds: Vec<Measured>) -> Option<Self> {
         if rounds.is_empty() {
             return None;
@@ -30,7 +30,7 @@ impl Summary {
     }
 }
 
-/// For each figure, what `pick` picks from the sorted rounds. Calls and errors are sums.
+/// Applies `pick` to the sorted values of each statistic. Call and error counts are summed.
 fn each(rounds: &[Measured], pick: impl Fn(&[f64]) -> Option<f64>) -> Measured {
     let of_some = |figure: &dyn Fn(&Measured) -> Option<f64>| {
         let mut figures: Vec<f64> = rounds.iter().filter_map(figure).collect();
@@ -62,7 +62,7 @@ fn each(rounds: &[Measured], pick: impl Fn(&[f64]) -> Option<f64>) -> Measured {
 pub(crate) mod tests {
     use super::*;
 
-    /// A measurement of this many calls per second.
+    /// Creates a measurement with the given throughput.
     pub(crate) fn measured(per_second: f64) -> Measured {
         Measured {
             per_second,
@@ -81,14 +81,14 @@ pub(crate) mod tests {
         }
     }
 
-    /// Rounds of these many calls per second.
+    /// Creates a summary from the throughput of each round.
     pub(crate) fn summary(per_second: &[f64]) -> Summary {
         let rounds = per_second.iter().copied().map(measured).collect();
         Summary::of(rounds).expect("there are rounds")
     }
 
     #[test]
-    fn medians_are_of_each_figure() {
+    fn medians_are_computed_per_statistic() {
         let mut rounds: Vec<_> = [1.0, 2.0, 4.0].map(measured).into();
         rounds[2].p50 = 7e6;
         rounds[0].errors = 1;

@@ -8,11 +8,11 @@ use super::Tally;
 use crate::client::Load;
 use crate::proto::Payload;
 
-/// This many calls in flight: when one ends, the next begins.
+/// A load with a fixed number of calls in flight.
 pub(crate) struct Closed {
     pub(crate) concurrency: u32,
     pub(crate) payload: Arc<Payload>,
-    /// Whether calls that end are counted.
+    /// Whether completed calls are recorded.
     pub(crate) counts: Arc<AtomicBool>,
 }
 
@@ -49,7 +49,7 @@ async fn repeat<F: Future<Output = Result<(), String>>>(
             tally.take(end - start, outcome);
         }
         start = end;
-        // Calls that never wait must yield as well.
+        // Yield even if calls complete immediately.
         tokio::task::coop::consume_budget().await;
     }
 }

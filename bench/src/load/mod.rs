@@ -21,10 +21,10 @@ use closed::Closed;
 use open::Open;
 pub(crate) use tally::{Calls, Tally, histogram};
 
-/// How long a measurement may last until a call has ended.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The maximum time to extend a measurement in which no call has completed.
+const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The runtime of the client.
+/// Builds the client's runtime.
 pub(crate) fn runtime(setup: &Setup) -> Result<Runtime, Error> {
     let mut builder = match setup.threads {
         0 => Builder::new_current_thread(),
@@ -62,7 +62,7 @@ fn measure(args: &Run, servers: &Servers, quorum: usize) -> Result<Measured, Err
                     payload,
                     counts,
                 };
-                client.put_under(load, args.call)
+                client.run_load(load, args.call)
             }
             None => {
                 let (concurrency, counts) = (args.concurrency, Arc::clone(&counts));
@@ -71,7 +71,7 @@ fn measure(args: &Run, servers: &Servers, quorum: usize) -> Result<Measured, Err
                     payload,
                     counts,
                 };
-                client.put_under(load, args.call)
+                client.run_load(load, args.call)
             }
         };
         tokio::time::sleep(Duration::from_millis(args.setup.warmup)).await;
@@ -86,13 +86,13 @@ fn measure(args: &Run, servers: &Servers, quorum: usize) -> Result<Measured, Err
             system: args.system.name(),
             error: calls
                 .error
-                .unwrap_or_else(|| "none ended in time".to_string()),
+                .unwrap_or_else(|| "none completed in time".to_string()),
         });
     }
     Ok(Measured::new(calls, used))
 }
 
-/// Counts calls for this time, and returns what they used.
+/// Records calls for `duration`, and returns the resources used in that time.
 pub(crate) async fn using(
     duration: Duration,
     server_cpu: impl Fn() -> Option<Duration>,
@@ -104,7 +104,7 @@ pub(crate) async fn using(
     let start = Instant::now();
     counts.store(true, Ordering::Relaxed);
     tokio::time::sleep(duration).await;
-    while !tallies.iter().any(Tally::has_calls) && start.elapsed() < PATIENCE {
+    while !tallies.iter().any(Tally::has_calls) && start.elapsed() < FIRST_CALL_TIMEOUT {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     counts.store(false, Ordering::Relaxed);

@@ -13,19 +13,18 @@ use crate::proto::Payload;
 use crate::usage;
 
 /// How many calls may be in flight. Beyond that, the system is overloaded and further calls are errors.
-const MOST_IN_FLIGHT: usize = 20_000;
+const MAX_IN_FLIGHT: usize = 20_000;
 
 /// The number of tallies among which calls are distributed.
 const TALLIES: usize = 64;
 
-/// This many calls per second, whether or not earlier ones have ended.
+/// A load that starts calls at a fixed rate, whether or not earlier calls have completed.
 ///
-/// A call's latency counts from the time at which it should have started, so that a system that falls behind shows the
-/// delay.
+/// Latency is measured from a call's scheduled start, to avoid coordinated omission.
 pub(crate) struct Open {
     pub(crate) rate: u64,
     pub(crate) payload: Arc<Payload>,
-    /// Whether calls that end are counted.
+    /// Whether completed calls are recorded.
     pub(crate) counts: Arc<AtomicBool>,
 }
 
@@ -40,8 +39,8 @@ impl Load for Open {
         let tallies: Vec<_> = (0..TALLIES).map(|_| Tally::new()).collect();
         let runtime = Handle::current();
         let own = tallies.clone();
-        // A separate thread wakes up with a precision of microseconds. The runtime's timers have milliseconds, which is
-        // longer than most calls take. The thread lives as long as the process.
+        // Pace the calls from a thread: tokio's timers have millisecond resolution, and most calls take less. The
+        // thread runs until the process exits.
         thread::spawn(move || self.start_calls(&call, &own, &runtime));
         tallies
     }
@@ -60,9 +59,9 @@ impl Open {
         for tally in tallies.iter().cycle() {
             thread::sleep(due.saturating_duration_since(Instant::now()));
             let (tally, counts) = (tally.clone(), Arc::clone(&self.counts));
-            if in_flight.load(Ordering::Relaxed) >= MOST_IN_FLIGHT {
+            if in_flight.load(Ordering::Relaxed) >= MAX_IN_FLIGHT {
                 if counts.load(Ordering::Relaxed) {
-                    let error = format!("{MOST_IN_FLIGHT} calls are in flight");
+                    let error = format!("{MAX_IN_FLIGHT} calls are in flight");
                     tally.take(Duration::ZERO, Err(error));
                 }
             } else {

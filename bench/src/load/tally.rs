@@ -1,15 +1,15 @@
-//! The outcomes of calls.
+//! Records the latencies and errors of calls.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
 
-/// How many latencies are buffered before they go to the histogram. A histogram is large, and a write to one that is
-/// not in the cache takes longer than everything else that measuring a call takes.
-const NOTED: usize = 128;
+/// The number of latencies to buffer. The histogram is large, and a cache miss in it costs more than the rest of
+/// recording a call.
+const BUFFERED_LATENCIES: usize = 128;
 
-/// The latencies of calls, in nanoseconds, to three digits.
+/// Creates a histogram of latencies in nanoseconds, with three significant digits.
 pub(crate) fn histogram() -> Histogram<u64> {
     // No call takes more than a minute here; a longer one is counted as a minute.
     Histogram::new_with_bounds(1, 60_000_000_000, 3)
@@ -23,12 +23,12 @@ pub(crate) fn histogram() -> Histogram<u64> {
 #[derive(Clone)]
 pub(crate) struct Tally(Arc<Mutex<Calls>>);
 
-/// Calls that have ended.
+/// Completed calls.
 pub(crate) struct Calls {
-    /// The latencies of those that succeeded.
+    /// The latencies of successful calls.
     pub(crate) latencies: Histogram<u64>,
     /// Latencies that are not in the histogram yet.
-    noted: Vec<u64>,
+    buffered: Vec<u64>,
     pub(crate) errors: u64,
     /// The text of the first error.
     pub(crate) error: Option<String>,
@@ -44,8 +44,8 @@ impl Tally {
         match outcome {
             Ok(()) => {
                 let nanoseconds = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
-                calls.noted.push(nanoseconds);
-                if calls.noted.len() >= NOTED {
+                calls.buffered.push(nanoseconds);
+                if calls.buffered.len() >= BUFFERED_LATENCIES {
                     calls.count();
                 }
             }
@@ -56,19 +56,19 @@ impl Tally {
         }
     }
 
-    /// Whether a call has ended.
+    /// Returns whether any call has completed.
     pub(crate) fn has_calls(&self) -> bool {
         let calls = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        calls.errors > 0 || !calls.noted.is_empty() || !calls.latencies.is_empty()
+        calls.errors > 0 || !calls.buffered.is_empty() || !calls.latencies.is_empty()
     }
 
-    /// The calls of all tallies.
+    /// Merges the tallies.
     pub(crate) fn sum(tallies: &[Self]) -> Calls {
         let mut sum = Calls::new();
         for tally in tallies {
             let mut calls = tally.0.lock().unwrap_or_else(PoisonError::into_inner);
             calls.count();
-            // All have the same bounds.
+            // Cannot fail: all histograms have the same bounds.
             let _ = sum.latencies.add(&calls.latencies);
             sum.errors += calls.errors;
             sum.error = sum.error.or_else(|| calls.error.clone());
@@ -81,7 +81,7 @@ impl Calls {
     fn new() -> Self {
         Self {
             latencies: histogram(),
-            noted: Vec::with_capacity(NOTED),
+            buffered: Vec::with_capacity(BUFFERED_LATENCIES),
             errors: 0,
             error: None,
         }
@@ -89,7 +89,7 @@ impl Calls {
 
     /// Moves the buffered latencies to the histogram.
     fn count(&mut self) {
-        for nanoseconds in self.noted.drain(..) {
+        for nanoseconds in self.buffered.drain(..) {
             self.latencies.saturating_record(nanoseconds);
         }
     }
@@ -119,15 +119,18 @@ mod tests {
     #[test]
     fn many_calls_of_a_task_are_all_counted() {
         let tally = Tally::new();
-        for _ in 0..3 * NOTED + 1 {
+        for _ in 0..3 * BUFFERED_LATENCIES + 1 {
             tally.take(Duration::from_millis(1), Ok(()));
         }
         assert!(tally.has_calls());
-        assert_eq!(Tally::sum(&[tally]).latencies.len(), 3 * NOTED as u64 + 1);
+        assert_eq!(
+            Tally::sum(&[tally]).latencies.len(),
+            3 * BUFFERED_LATENCIES as u64 + 1
+        );
     }
 
     #[test]
-    fn a_latency_beyond_the_bounds_counts_as_the_longest() {
+    fn out_of_range_latency_saturates() {
         let tally = Tally::new();
         tally.take(Duration::from_secs(3600), Ok(()));
         let sum = Tally::sum(&[tally]);

@@ -1,5 +1,5 @@
-//! Messages of all to all over raw TCP: frames of a length and a payload, one connection for each pair and direction, and
-//! a channel for those to oneself.
+//! The all-to-all baseline: length-prefixed frames over raw TCP, with one connection per pair and direction. A peer
+//! sends to itself through a channel.
 
 use std::io;
 use std::sync::Arc;
@@ -12,10 +12,10 @@ use tokio::task::JoinSet;
 
 use super::{Counted, Loops, per_second};
 
-/// How many messages a sender has ahead of what the connections have taken.
+/// The maximum number of messages that a sender queues.
 pub(super) const AHEAD: usize = 64;
 
-/// Lets each of `n` processes send to all, itself included, as fast as it can. Returns how many messages arrive per second.
+/// Makes `n` peers send to all peers, themselves included, at full speed. Returns the messages received per second.
 pub(super) async fn spread(n: u32, loops: &Loops) -> io::Result<f64> {
     let counted = Counted::default();
     let mut tasks = JoinSet::new();
@@ -67,7 +67,7 @@ pub(super) async fn spread(n: u32, loops: &Loops) -> io::Result<f64> {
     Ok(rate)
 }
 
-/// Writes all frames that wait at once.
+/// Writes queued frames in batches.
 async fn write(mut connection: TcpStream, mut frames: mpsc::Receiver<Bytes>) {
     let (mut waiting, mut bytes) = (Vec::new(), Vec::new());
     while frames.recv_many(&mut waiting, AHEAD).await > 0 {

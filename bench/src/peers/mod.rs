@@ -1,5 +1,5 @@
-//! Measures the calls of peers: to oneself, nested, from a server to its client, and of all to all; and what a large state
-//! on its way to a node costs the calls to it. All processes are in one, and connected over loopback.
+//! Measures calls between peers: local, nested, reverse, all-to-all, and during a snapshot transfer. All peers run in
+//! one process and connect over loopback.
 
 mod by_hand;
 mod system;
@@ -21,10 +21,10 @@ use crate::proto::Payload;
 use crate::proto::peers_gorums::{PeersConfiguration, PeersNode, PeersReplicaServer};
 use system::{Counted, Member, Members};
 
-/// How much of a snapshot is in one message.
+/// The size of a snapshot chunk, in bytes.
 const CHUNK: usize = 32 * 1024;
 
-/// Measures, and prints a table.
+/// Runs the benchmark and prints a table.
 pub(crate) fn run(args: &Peers) -> Result<(), Error> {
     let runtime = Builder::new_multi_thread()
         .worker_threads(args.threads.into())
@@ -72,7 +72,7 @@ async fn all(args: &Peers) -> Result<(), Error> {
     snapshot(args, &loops).await
 }
 
-/// How to measure.
+/// The parameters of a measurement loop.
 struct Loops {
     duration: Duration,
     warmup: Duration,
@@ -80,7 +80,7 @@ struct Loops {
 }
 
 impl Loops {
-    /// Makes one call after the other, and returns how long those after the warm-up took, in nanoseconds.
+    /// Makes sequential calls, and returns the latencies after the warm-up in nanoseconds.
     async fn run<F>(&self, call: impl Fn(Payload) -> F) -> Result<Histogram<u64>, Error>
     where
         F: Future<Output = Result<(), NodeError>>,
@@ -125,7 +125,7 @@ fn row(name: &str, taken: &Histogram<u64>, duration: Duration) {
     println!("{name:<44} {per_second:>12.0} {p50:>10.1} {p99:>10.1}");
 }
 
-/// Calls of a client to its server, and of the server to its client.
+/// Measures calls from a client to its server, and in reverse.
 async fn reverse(loops: &Loops) -> Result<(), Error> {
     let clients = Clients::new();
     let server = Server::new(PeersReplicaServer::new(Member::alone())).clients(clients.clone());
@@ -151,8 +151,8 @@ async fn reverse(loops: &Loops) -> Result<(), Error> {
     Ok(())
 }
 
-/// Lets each of `n` systems multicast to all, itself included, as fast as it can. Returns how many messages are handled
-/// per second.
+/// Makes `n` members multicast to all members, themselves included, at full speed. Returns the messages handled per
+/// second.
 async fn spread(n: u32, loops: &Loops) -> Result<f64, Error> {
     let members = Members::start(n).await?;
     let sending: Vec<_> = members
@@ -160,7 +160,7 @@ async fn spread(n: u32, loops: &Loops) -> Result<f64, Error> {
         .map(|service| {
             let payload = loops.payload.clone();
             tokio::spawn(async move {
-                // Several at a time, as many as a sender of raw TCP has.
+                // Use the same window as the raw TCP sender.
                 let calls = futures::stream::repeat(payload).map(|payload| service.spread(payload));
                 let mut calls = calls.buffer_unordered(by_hand::AHEAD);
                 while calls.next().await.is_some_and(|sent| sent.is_ok()) {}
@@ -175,7 +175,7 @@ async fn spread(n: u32, loops: &Loops) -> Result<f64, Error> {
     Ok(per_second)
 }
 
-/// How fast a count rises after the warm-up.
+/// Returns the rate at which `count` increases after the warm-up.
 async fn per_second(loops: &Loops, count: impl Fn() -> u64) -> f64 {
     tokio::time::sleep(loops.warmup).await;
     let (before, start) = (count(), Instant::now());
@@ -183,7 +183,7 @@ async fn per_second(loops: &Loops, count: impl Fn() -> u64) -> f64 {
     (count() - before) as f64 / start.elapsed().as_secs_f64()
 }
 
-/// Calls to a node, before and while a large state is on its way to it.
+/// Measures calls to a node before and during a snapshot transfer to it.
 async fn snapshot(args: &Peers, loops: &Loops) -> Result<(), Error> {
     let members = Members::start(2).await?;
     let node = members.node(0, 1)?;

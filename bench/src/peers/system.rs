@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::proto::Payload;
 use crate::proto::peers_gorums::{PeersConfiguration, PeersNode, PeersReplica, PeersReplicaServer};
 
-/// Counts messages.
+/// A shared message counter.
 #[derive(Clone, Default)]
 pub(super) struct Counted(Arc<AtomicU64>);
 
@@ -26,7 +26,7 @@ impl Counted {
     }
 }
 
-/// Serves one member.
+/// The replica of one member.
 pub(super) struct Member {
     /// The member that nested calls go to.
     next: Option<PeersNode>,
@@ -34,7 +34,7 @@ pub(super) struct Member {
 }
 
 impl Member {
-    /// A member without others.
+    /// Creates a member without peers.
     pub(super) fn alone() -> Self {
         Self {
             next: None,
@@ -77,7 +77,7 @@ impl Members {
         let mut listeners = Vec::new();
         let mut members = Vec::new();
         for id in 1..=n {
-            // Ports are given up again, to be listened on by the members.
+            // Find a free port, then release it for the member to bind.
             let listener = TcpListener::bind("127.0.0.1:0")
                 .await
                 .map_err(Error::Listen)?;
@@ -106,19 +106,19 @@ impl Members {
         Ok(Self { systems, counted })
     }
 
-    /// The node that the member at index `from` calls the one at index `to` by.
+    /// Returns the stub with which the member at index `from` calls the one at index `to`.
     pub(super) fn node(&self, from: usize, to: usize) -> Result<PeersNode, Error> {
         let service = self.services().nth(from).ok_or(Error::NoServer)?;
         service.nodes().nth(to).ok_or(Error::NoServer)
     }
 
-    /// The service on all members, as each of them calls it.
+    /// Returns each member's stub for calling all members.
     pub(super) fn services(&self) -> impl Iterator<Item = PeersConfiguration> + '_ {
         let systems = self.systems.iter();
         systems.map(|(system, _)| PeersConfiguration::new(system.configuration()))
     }
 
-    /// How many one-way messages all members have handled.
+    /// Returns the counter of one-way messages handled by all members.
     pub(super) fn counted(&self) -> &Counted {
         &self.counted
     }

@@ -1,4 +1,4 @@
-//! The results, for people and for programs.
+//! Prints results as text or JSON.
 
 mod svg;
 mod table;
@@ -15,21 +15,23 @@ use crate::memory::Waiting;
 
 /// Prints the results for one system.
 pub(crate) fn one(system: System, measured: &Measured, json: bool) {
-    match json {
-        true => println!("{}", text_of(measured)),
-        false => print!("{}", table::of_one(system, measured)),
+    if json {
+        println!("{}", text_of(measured))
+    } else {
+        print!("{}", table::of_one(system, measured))
     }
 }
 
-/// Prints the results for calls that wait.
+/// Prints the results of a memory measurement.
 pub(crate) fn waiting(system: System, waiting: &Waiting, json: bool) {
-    match json {
-        true => println!("{}", text_of(waiting)),
-        false => print!("{}", table::of_waiting(system, waiting)),
+    if json {
+        println!("{}", text_of(waiting))
+    } else {
+        print!("{}", table::of_waiting(system, waiting))
     }
 }
 
-/// The results are numbers and text, which JSON can always represent.
+/// Serializes results. This cannot fail, because they hold only numbers and strings.
 fn text_of(measured: &impl Serialize) -> String {
     serde_json::to_string_pretty(measured).unwrap_or_default()
 }
@@ -42,7 +44,7 @@ pub(crate) fn write(path: &Path, results: &impl Serialize) -> Result<(), Error> 
     })
 }
 
-/// Prints a comparison, and writes it to the files that the arguments name.
+/// Prints a comparison, and writes the requested JSON and SVG files.
 pub(crate) fn all(comparison: &Comparison, args: &Compare) -> Result<(), Error> {
     print!("{}", table::of_all(comparison));
     if let Some(path) = &args.json {

@@ -38,7 +38,7 @@ fn draw(area: &Area<'_>, comparison: &Comparison) -> Drawn {
     Ok(())
 }
 
-/// A bar for each system, with the minimum and the maximum of its rounds.
+/// Draws a throughput bar for each system, with the range over its rounds.
 fn draw_throughput(area: &Area<'_>, cell: &Cell) -> Drawn {
     let most = cell
         .systems
@@ -80,7 +80,7 @@ fn draw_throughput(area: &Area<'_>, cell: &Cell) -> Drawn {
     Ok(())
 }
 
-/// A line for each system: its latencies by percentile.
+/// Draws each system's latency by percentile.
 fn draw_latencies(area: &Area<'_>, cell: &Cell) -> Drawn {
     let lines: Vec<_> = cell
         .systems
@@ -130,7 +130,7 @@ fn percentiles(measured: &Measured) -> Vec<(f64, f64)> {
     latencies.map(|(at, us)| (at as f64, us.max(1.0))).collect()
 }
 
-/// Colours that differ without red and green.
+/// Returns a system's color, from a palette that suits red-green color blindness.
 fn color(system: System) -> RGBColor {
     match system {
         System::Streams => RGBColor(0, 114, 178),
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comparison_of_nothing_is_drawn() {
+    fn empty_comparison_is_drawn() {
         let directory = tempfile::tempdir().expect("there is room");
         let mut nothing = comparison();
         nothing.cells.clear();

@@ -1,4 +1,4 @@
-//! Aligned tables.
+//! Formats a comparison as text tables.
 
 use std::fmt::Write;
 
@@ -8,7 +8,7 @@ use crate::measured::Measured;
 use crate::memory::Waiting;
 use crate::targets::Checked;
 
-/// The results for one system.
+/// Formats the results for one system.
 pub(crate) fn of_one(system: System, measured: &Measured) -> String {
     let mut text = String::new();
     let mut line = |name: &str, value: String| {
@@ -34,7 +34,7 @@ pub(crate) fn of_one(system: System, measured: &Measured) -> String {
     text
 }
 
-/// What was measured of calls that wait.
+/// Formats the results of a memory measurement.
 pub(super) fn of_waiting(system: System, waiting: &Waiting) -> String {
     let mut text = String::new();
     let mut line = |name: &str, value: String| {
@@ -51,7 +51,7 @@ pub(super) fn of_waiting(system: System, waiting: &Waiting) -> String {
     text
 }
 
-/// The results for all systems.
+/// Formats the results for all systems.
 pub(crate) fn of_all(comparison: &Comparison) -> String {
     let mut text = String::new();
     // Writing to a string does not fail.
@@ -223,7 +223,7 @@ fn add_targets(text: &mut String, targets: &[Checked]) {
     }
 }
 
-/// The description of a setting.
+/// Describes a setting.
 pub(super) fn title(cell: &Cell) -> String {
     format!(
         "n = {}, q = {}, {} B, {}",
@@ -262,7 +262,7 @@ mod tests {
         of_all(&comparison)
     }
 
-    /// The line that begins with `start`, its words joined by single spaces.
+    /// Returns the line that begins with `start`, with normalized whitespace.
     fn line(text: &str, start: &str) -> String {
         let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
         let mut lines = text.lines().map(words);
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comparison_is_shown_with_medians_and_how_far_rounds_are_apart() {
+    fn comparison_shows_medians_and_ranges() {
         let text = shown();
         assert!(text.contains("\nn = 3, q = 2, 16 B, 1 call in flight\n"));
         assert!(text.contains("\nn = 3, q = 2, 16 B, 10 calls per second\n"));
@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_stay_below_their_names() {
+    fn columns_align_with_headings() {
         let text = shown();
         let header = text.lines().find(|line| line.starts_with("system"));
         let row = text.lines().find(|line| line.starts_with("raw TCP"));

@@ -8,22 +8,22 @@ use gorums_runtime::quorum::ReadWrite;
 use gorums_runtime::{CallOptions, Configuration, Server};
 use harness::disk::Disk;
 
-use super::PATIENCE;
+use super::CALL_TIMEOUT;
 use super::candidate::{Candidate, Client};
 use super::rounds::Rounds;
 use crate::args::Serves;
 
-/// What a replica serves.
+/// Builds the server of one replica.
 pub(super) fn serve(disk: Disk) -> Result<Server, ReplicaError> {
     Ok(Server::new(RegistersReplicaServer::new(Replica::new(
         disk,
     )?)))
 }
 
-/// Registers, which are written.
+/// The register write workload.
 pub(super) struct Writes;
 
-/// Registers, which are read.
+/// The register read workload.
 pub(super) struct Reads;
 
 impl Candidate for Writes {
@@ -64,7 +64,7 @@ impl Candidate for Reads {
 
 fn client(id: u64, replicas: Configuration) -> abd::Client {
     let quorums = ReadWrite::of_writes(replicas.majority());
-    let options = CallOptions::new().with_timeout(PATIENCE);
+    let options = CallOptions::new().with_timeout(CALL_TIMEOUT);
     let replicas = RegistersConfiguration::new(replicas).with_options(options);
     abd::Client::new(id, replicas, quorums)
 }
@@ -85,7 +85,7 @@ impl Client for Reader {
     fn execute<'a>(&'a self, key: &'a str, value: &'a str) -> BoxFuture<'a, Result<(), String>> {
         let Self(client) = self;
         let read = async move {
-            // There is nothing to read at first.
+            // The register starts out empty.
             match client.read(key).await? {
                 Some(_) => Ok(()),
                 None => client.write(key, value).await,

@@ -1,4 +1,4 @@
-//! What a replicated system has to tell to be measured.
+//! The interface between the benchmark and a replicated system.
 
 use futures::future::BoxFuture;
 use gorums_runtime::Configuration;
@@ -6,33 +6,33 @@ use gorums_runtime::Configuration;
 use super::rounds::Rounds;
 use crate::args::{Serves, State};
 
-/// A replicated system, and a kind of command that its clients have executed.
+/// A replicated system with a workload.
 pub(super) trait Candidate {
-    /// Its name in the table.
+    /// Returns the name to show in the table.
     fn name(&self) -> String;
 
-    /// What its replicas serve.
+    /// Returns the protocol that the replicas serve.
     fn serves(&self) -> Serves;
 
-    /// Where its replicas can keep their state.
+    /// Returns the supported storage modes.
     fn states(&self) -> &[State] {
         &State::ALL
     }
 
-    /// The messages of a command on `n` replicas, if nothing goes wrong.
+    /// Returns the message pattern of a command on `n` replicas, in the absence of failures.
     fn rounds(&self, n: usize) -> Rounds;
 
-    /// The share of the commands that are about one key. The others are each about a key of their client.
+    /// Returns the fraction of commands that use the shared key. The rest use a per-client key.
     fn conflicts(&self) -> f64 {
         0.0
     }
 
-    /// A client with an id, from 1 on, that no other client has.
+    /// Creates a client. Ids are unique and start at 1.
     fn client(&self, id: u64, replicas: Configuration) -> Box<dyn Client>;
 }
 
-/// A client, which has one command at a time.
+/// A client that runs one command at a time.
 pub(super) trait Client: Send + Sync {
-    /// Has a command executed. If that fails, returns why.
+    /// Executes one command.
     fn execute<'a>(&'a self, key: &'a str, value: &'a str) -> BoxFuture<'a, Result<(), String>>;
 }

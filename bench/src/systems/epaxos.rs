@@ -7,19 +7,19 @@ use futures::future::BoxFuture;
 use gorums_runtime::{Configuration, Server, System};
 use harness::disk::Disk;
 
-use super::PATIENCE;
+use super::CALL_TIMEOUT;
 use super::candidate::{Candidate, Client};
 use super::rounds::Rounds;
 use crate::args::Serves;
 
-/// What a replica serves.
+/// Builds the server of one replica.
 pub(super) fn serve(system: &System, disk: Disk) -> Result<Server, MemberError> {
     Ok(Member::new(system, disk)?.into())
 }
 
-/// A map, which is written. Each replica leads the commands of its share of the clients.
+/// A workload of map writes. Clients are spread over the replicas, and each replica leads its clients' commands.
 pub(super) struct Puts {
-    /// Of 100 commands, how many are about one key.
+    /// The percentage of commands that write the shared key.
     pub(super) conflicts: u8,
 }
 
@@ -48,7 +48,7 @@ impl Candidate for Puts {
 
     fn client(&self, id: u64, replicas: Configuration) -> Box<dyn Client> {
         let replicas = MapConfiguration::new(replicas);
-        Box::new(Proposer(epaxos::Client::new(id, replicas, PATIENCE)))
+        Box::new(Proposer(epaxos::Client::new(id, replicas, CALL_TIMEOUT)))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The messages of a system alone: its floor. The handlers do nothing.
+//! The floor of a system: its message pattern, with no-op handlers.
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -6,7 +6,7 @@ use gorums_runtime::errors::{NodeError, QuorumCallError};
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{CallOptions, Configuration, Context, Server, System};
 
-use super::PATIENCE;
+use super::CALL_TIMEOUT;
 use super::candidate::{Candidate, Client};
 use super::rounds::Rounds;
 use crate::args::Serves;
@@ -14,7 +14,7 @@ use crate::payload;
 use crate::proto::floor_gorums::{FloorConfiguration, FloorReplica, FloorReplicaServer};
 use crate::proto::{Led, Payload, Size};
 
-/// What a replica serves.
+/// Builds the server of one replica.
 pub(super) fn serve(system: &System) -> Server {
     let others = system.others().ok();
     Server::new(FloorReplicaServer::new(Replica {
@@ -23,10 +23,10 @@ pub(super) fn serve(system: &System) -> Server {
     }))
 }
 
-/// Calls the other replicas if it leads.
+/// A no-op replica that calls the others when it is the leader.
 struct Replica {
     replicas: FloorConfiguration,
-    /// `None` if it is alone.
+    /// `None` if there are no other replicas.
     others: Option<FloorConfiguration>,
 }
 
@@ -50,12 +50,13 @@ impl FloorReplica for Replica {
             commit,
         } = command;
         let payload = Payload { data };
-        let called = match itself {
-            true => Some(&self.replicas),
-            false => self.others.as_ref(),
+        let called = if itself {
+            Some(&self.replicas)
+        } else {
+            self.others.as_ref()
         };
         if let Some(called) = called {
-            let store = called.store(payload.clone()).with_timeout(PATIENCE);
+            let store = called.store(payload.clone()).with_timeout(CALL_TIMEOUT);
             store.threshold(quorum as usize).await?;
         }
         if commit {
@@ -65,7 +66,7 @@ impl FloorReplica for Replica {
     }
 }
 
-/// Rounds without a protocol.
+/// A workload that only sends a protocol's messages.
 pub(super) struct Floor(pub(super) Rounds);
 
 impl Candidate for Floor {
@@ -86,7 +87,7 @@ impl Candidate for Floor {
             Rounds::Led { leaders, .. } => leaders,
             Rounds::Query | Rounds::QueryAndStore => 1,
         };
-        let options = CallOptions::new().with_timeout(PATIENCE);
+        let options = CallOptions::new().with_timeout(CALL_TIMEOUT);
         Box::new(Caller {
             rounds: self.0,
             replicas: FloorConfiguration::new(replicas).with_options(options),
@@ -98,7 +99,7 @@ impl Candidate for Floor {
 struct Caller {
     rounds: Rounds,
     replicas: FloorConfiguration,
-    /// The place of the replica that leads.
+    /// The index of the leader.
     leader: usize,
 }
 

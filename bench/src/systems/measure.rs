@@ -1,4 +1,4 @@
-//! One measurement: clients of new replicas.
+//! Runs one measurement against fresh replicas.
 
 use std::fmt;
 use std::path::Path;
@@ -23,10 +23,10 @@ use crate::measured::{Measured, Used};
 /// The key of commands that conflict.
 const SHARED: &str = "shared";
 
-/// Requests arrive within this time after their command has ended.
+/// The time allowed for requests to arrive after their command has completed.
 const ARRIVAL: Duration = Duration::from_millis(20);
 
-/// How many replicas and clients there are, and how long the values are.
+/// The replica count, client count and value size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Setting {
     pub(super) n: u16,
@@ -49,11 +49,11 @@ impl fmt::Display for Setting {
 /// The results of one measurement.
 pub(super) struct Measurement {
     pub(super) measured: Measured,
-    /// The requests that replicas got for each command, if they were counted.
+    /// Requests received by the replicas per command, if counted.
     pub(super) messages: Option<f64>,
 }
 
-/// Whether commands that end are counted, and whether more of them begin.
+/// Flags that tell clients when to record commands and when to stop.
 #[derive(Default)]
 struct Phase {
     counts: AtomicBool,
@@ -83,7 +83,7 @@ pub(super) fn measure(
             system: candidate.name(),
             error: calls
                 .error
-                .unwrap_or_else(|| "none ended in time".to_string()),
+                .unwrap_or_else(|| "none completed in time".to_string()),
         });
     }
     Ok(Measurement {
@@ -92,8 +92,8 @@ pub(super) fn measure(
     })
 }
 
-/// Lets clients have commands executed. Returns what those that were counted used, and how many there were, with those that were not
-/// counted.
+/// Runs the clients. Returns the resources used by the recorded commands, and the number of all commands, recorded or
+/// not.
 async fn clients(
     args: &args::Systems,
     candidate: &dyn Candidate,
@@ -110,7 +110,7 @@ async fn clients(
         tally: tally.clone(),
     });
     let sessions: Vec<_> = sessions.collect();
-    // These may take longer, for instance until there is a leader.
+    // The first commands may be slow, for example while a leader is elected.
     let first = try_join_all(sessions.iter().map(Session::execute)).await;
     let first = first.map_err(|error| Error::NoCommand {
         system: candidate.name(),
@@ -131,7 +131,7 @@ async fn clients(
     Ok((used, commands))
 }
 
-/// What a client does.
+/// One client and its workload.
 struct Session {
     client: Box<dyn Client>,
     conflicts: f64,
@@ -141,16 +141,17 @@ struct Session {
 }
 
 impl Session {
-    /// Has one command executed. If that fails, returns why.
+    /// Executes one command.
     fn execute(&self) -> BoxFuture<'_, Result<(), String>> {
-        let key = match fastrand::f64() < self.conflicts {
-            true => SHARED,
-            false => &self.own_key,
+        let key = if fastrand::f64() < self.conflicts {
+            SHARED
+        } else {
+            &self.own_key
         };
         self.client.execute(key, &self.value)
     }
 
-    /// Has one command after the other executed. Returns how many.
+    /// Executes commands sequentially, and returns their number.
     async fn run(self, phase: Arc<Phase>) -> u64 {
         let mut commands = 0;
         let mut start = Instant::now();

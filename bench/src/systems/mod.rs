@@ -1,8 +1,8 @@
-//! Measures the replicated systems of the examples, each beside its floor: the same rounds of messages, by handlers that do nothing.
-//! Their ratio is what the protocol itself costs.
+//! Compares each example protocol with its floor: the same rounds of messages, sent to no-op handlers. The ratio shows
+//! the cost of the protocol itself.
 //!
-//! Replicas are processes of this program, which are new for each measurement. A system is one file here: what its replicas serve,
-//! and a [`Candidate`] for each kind of command.
+//! Each measurement spawns fresh replica processes. Each protocol has one file, with its server and a [`Candidate`] per
+//! workload.
 
 mod abd;
 mod candidate;
@@ -31,13 +31,13 @@ use measure::{Measurement, Setting, measure};
 pub(crate) use replica::serve;
 use results::{Cell, Results, Row};
 
-/// How long a client waits for replies. None is missing here.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// The clients' call timeout. A healthy run never reaches it.
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long processes take to start, to connect and to end.
+/// The estimated time for a process to start, connect and exit.
 const START: Duration = Duration::from_millis(300);
 
-/// Measures, prints a table, and writes a file if the arguments name one.
+/// Runs the benchmark, prints a table and writes the JSON file, if requested.
 pub(crate) fn run(args: &Systems) -> Result<(), Error> {
     let candidates = candidates(args);
     let settings = settings(args);
@@ -77,7 +77,7 @@ pub(crate) fn run(args: &Systems) -> Result<(), Error> {
     }
 }
 
-/// All kinds of commands of the systems.
+/// Returns the workloads of the selected systems.
 fn candidates(args: &Systems) -> Vec<Box<dyn Candidate>> {
     let mut candidates: Vec<Box<dyn Candidate>> = Vec::new();
     for system in &args.systems {
@@ -103,13 +103,13 @@ fn candidates(args: &Systems) -> Vec<Box<dyn Candidate>> {
     candidates
 }
 
-/// Where a system's state is while it is measured.
+/// Returns the selected storage modes that `candidate` supports.
 fn states(args: &Systems, candidate: &dyn Candidate) -> impl Iterator<Item = State> {
     let states = args.state.iter().copied();
     states.filter(|state| candidate.states().contains(state))
 }
 
-/// All numbers of replicas and clients, and lengths of values.
+/// Returns every combination of replica count, value size and client count.
 fn settings(args: &Systems) -> Vec<Setting> {
     let mut settings = Vec::new();
     for &n in &args.n {
@@ -126,17 +126,17 @@ fn settings(args: &Systems) -> Vec<Setting> {
     settings
 }
 
-/// A run.
+/// The state of one benchmark run.
 struct Session<'a> {
     args: &'a Systems,
-    /// Where the files of the state on disk are.
+    /// The directory for on-disk state.
     dir: PathBuf,
     progress: Progress,
 }
 
 impl Session<'_> {
-    /// Lets a system, with its state in each place, and its floor take their turns, so that what else the machine does affects all of
-    /// them.
+    /// Measures a system in each storage mode, and its floor. The runs are interleaved so that background load affects
+    /// all alike.
     fn row(&self, candidate: &dyn Candidate, setting: Setting) -> Result<Row, Error> {
         let rounds = candidate.rounds(setting.n.into());
         let states = states(self.args, candidate);

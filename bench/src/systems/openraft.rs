@@ -1,4 +1,4 @@
-//! The store of openraft: on node streams, and with a network on tonic.
+//! The openraft store, over node streams and over plain tonic.
 
 use std::error::Error;
 
@@ -10,7 +10,7 @@ use openraft_kv::proto::store::Pair;
 use openraft_kv::proto::store::store_gorums::StoreNode;
 use tonic::transport::Channel;
 
-use super::PATIENCE;
+use super::CALL_TIMEOUT;
 use super::candidate::{Candidate, Client};
 use super::rounds::Rounds;
 use super::tonic_raft::channel;
@@ -21,14 +21,14 @@ use crate::tonic_raft::writes_gorums::WritesNode;
 
 const GROUP: u64 = 1;
 
-/// What a replica serves.
+/// Builds the server of one replica.
 pub(super) async fn serve(system: &System) -> Result<Server, Box<dyn Error + Send + Sync>> {
     let groups = Groups::new();
     groups.insert(GROUP, openraft_kv::found(system, GROUP).await?);
     Ok(Server::new(openraft_kv::services(&groups)))
 }
 
-/// What is on node streams. The rest is on tonic.
+/// The write workload. The variant says which traffic uses node streams; the rest uses plain tonic.
 #[derive(Clone, Copy)]
 pub(super) enum Puts {
     All,
@@ -58,7 +58,7 @@ impl Candidate for Puts {
     }
 
     fn rounds(&self, n: usize) -> Rounds {
-        // The leader counts itself. What is committed, the others learn with the next round.
+        // The leader counts toward the quorum. Followers learn of a commit in the next round.
         Rounds::Led {
             leaders: 1,
             quorum: majority(n) - 1,
@@ -68,10 +68,10 @@ impl Candidate for Puts {
     }
 
     fn client(&self, _: u64, replicas: Configuration) -> Box<dyn Client> {
-        // It has founded the group, and is elected first.
+        // The first node initializes the cluster and becomes its first leader.
         let leader = replicas.nodes().next().cloned();
         let leader = leader.unwrap_or_else(|| unreachable!("there is at least one replica"));
-        let options = CallOptions::new().with_timeout(PATIENCE);
+        let options = CallOptions::new().with_timeout(CALL_TIMEOUT);
         Box::new(match self {
             Self::All => {
                 Writer::NodeStreams(StoreNode::new(leader).with_options(options.group(GROUP)))

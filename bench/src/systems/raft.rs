@@ -7,17 +7,17 @@ use harness::disk::Disk;
 use raft::proto::clients_gorums::ClientsConfiguration;
 use raft::{Replica, ReplicaError};
 
-use super::PATIENCE;
+use super::CALL_TIMEOUT;
 use super::candidate::{Candidate, Client};
 use super::rounds::Rounds;
 use crate::args::{Serves, majority};
 
-/// What a replica serves.
+/// Builds the server of one replica.
 pub(super) fn serve(system: &System, disk: Disk) -> Result<Server, ReplicaError> {
     Ok(Server::new(Replica::new(system, disk)?.services()))
 }
 
-/// A map, which is written. One replica leads.
+/// A workload of map writes through a single leader.
 pub(super) struct Puts;
 
 impl Candidate for Puts {
@@ -30,7 +30,7 @@ impl Candidate for Puts {
     }
 
     fn rounds(&self, n: usize) -> Rounds {
-        // The leader counts itself. What is committed, the others learn with the next round.
+        // The leader counts toward the quorum. Followers learn of a commit in the next round.
         Rounds::Led {
             leaders: 1,
             quorum: majority(n) - 1,
@@ -41,7 +41,7 @@ impl Candidate for Puts {
 
     fn client(&self, _: u64, replicas: Configuration) -> Box<dyn Client> {
         let replicas = ClientsConfiguration::new(replicas);
-        Box::new(Commander(raft::Client::new(replicas, PATIENCE)))
+        Box::new(Commander(raft::Client::new(replicas, CALL_TIMEOUT)))
     }
 }
 

@@ -18,11 +18,11 @@ use crate::metered::Requests;
 /// How long the replicas may take to connect to each other.
 const CONNECTING: Duration = Duration::from_secs(10);
 
-/// What a replica prints when it is connected to all others.
+/// The line that a replica prints once it is connected to all others.
 pub(super) const READY: &str = "ready";
 
-/// Serves until standard input ends. Answers each line of it with the number of requests so far, or with an empty line if they are
-/// not counted.
+/// Serves until standard input is closed. Answers each input line with the request count, or with an empty line if
+/// requests are not counted.
 pub(crate) fn serve(args: &args::Replica) -> Result<(), Error> {
     let runtime = Builder::new_multi_thread()
         .worker_threads(1)
@@ -68,7 +68,7 @@ pub(crate) fn serve(args: &args::Replica) -> Result<(), Error> {
     answer(&requests).map_err(Error::Process)
 }
 
-/// The new file of replica `id`.
+/// Creates the store of replica `id`.
 fn store(file: &Path, id: u32) -> Result<Store, StoreError> {
     let owner = Owner {
         system: "gorums-bench",

@@ -29,8 +29,8 @@ struct Process {
 }
 
 impl Replicas {
-    /// Starts replicas with empty state, which is in files in a new directory in `dir`, or in memory. Waits until they are connected to
-    /// each other.
+    /// Starts empty replicas and waits until they are connected. They keep their state in a new directory under `dir`,
+    /// or else in memory.
     pub(super) fn start(serves: Serves, n: u16, dir: Option<&Path>) -> Result<Self, Error> {
         let files = dir.map(|dir| {
             let made = tempfile::Builder::new()
@@ -54,7 +54,8 @@ impl Replicas {
             peers: peers.map_err(Error::Listen)?,
             files,
         };
-        // On Linux, nobody else gets the ports before the replicas listen on them. Elsewhere, not even they would.
+        // Keep the ports reserved until the replicas listen. Only Linux lets a replica bind a port that is still
+        // reserved.
         let _reserved = cfg!(target_os = "linux").then_some(reserved);
         replicas.start_all(serves).map_err(Error::Process)?;
         Ok(replicas)
@@ -79,7 +80,7 @@ impl Replicas {
         }
         for process in &mut self.processes {
             if process.line()? != READY {
-                return Err(io::Error::other("a replica does not get ready"));
+                return Err(io::Error::other("a replica did not become ready"));
             }
         }
         Ok(())
@@ -89,7 +90,7 @@ impl Replicas {
         &self.peers
     }
 
-    /// The replicas' CPU time, where it is known.
+    /// Returns the replicas' total CPU time, if available.
     pub(super) fn cpu(&self) -> Option<Duration> {
         let processes = self.processes.iter();
         processes
@@ -97,7 +98,7 @@ impl Replicas {
             .sum()
     }
 
-    /// How many requests all replicas together got so far, if they count them.
+    /// Returns the total number of requests received, if the replicas count them.
     pub(super) fn requests(&mut self) -> Result<Option<u64>, Error> {
         let counts = self.processes.iter_mut().map(Process::requests);
         counts
@@ -131,13 +132,13 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // A replica that has already ended cannot be killed.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// A socket with a free port, on which a process may listen all the same.
+/// Reserves a free port with a socket that still lets a replica listen on it.
 fn reserve() -> io::Result<TcpSocket> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseaddr(true)?;

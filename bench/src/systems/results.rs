@@ -1,4 +1,4 @@
-//! What was measured, and the ratios to the floors.
+//! The results, and their ratios to the floors.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use super::rounds::Rounds;
 use crate::args::State;
 use crate::compare::{Figure, Spread, Summary};
 
-/// The results for all systems, and the machine.
+/// The results for all systems, with a description of the machine.
 #[derive(Debug, Serialize)]
 pub(super) struct Results {
     pub(super) machine: String,
@@ -17,7 +17,7 @@ pub(super) struct Results {
     pub(super) rounds: u16,
     /// How long each measurement took, in milliseconds.
     pub(super) duration: u64,
-    /// Where the files of the state on disk were.
+    /// The directory for on-disk state.
     pub(super) dir: PathBuf,
     pub(super) cells: Vec<Cell>,
 }
@@ -38,25 +38,25 @@ pub(super) struct Row {
     pub(super) floor: Figures,
 }
 
-/// A system whose state is in one place.
+/// The results for a system in one storage mode.
 #[derive(Debug, Serialize)]
 pub(super) struct Variant {
     pub(super) state: State,
     pub(super) figures: Figures,
-    /// Its figures divided by those of the floor.
+    /// The ratios to the floor.
     pub(super) ratios: Vec<(&'static str, Option<Spread>)>,
 }
 
-/// The figures of several rounds.
+/// The statistics of several rounds.
 #[derive(Debug, Serialize)]
 pub(super) struct Figures {
     pub(super) summary: Summary,
-    /// The requests that replicas got for each command.
+    /// Requests received by the replicas per command, if counted.
     pub(super) messages: Option<Spread>,
 }
 
 impl Figures {
-    /// None if there are no rounds.
+    /// Returns `None` if there are no rounds.
     pub(super) fn of(rounds: Vec<Measurement>) -> Option<Self> {
         let messages = Spread::of(rounds.iter().filter_map(|round| round.messages));
         let rounds = rounds.into_iter().map(|round| round.measured);
@@ -68,7 +68,7 @@ impl Figures {
 }
 
 impl Row {
-    /// None if there are no rounds.
+    /// Returns `None` if there are no rounds.
     pub(super) fn of(
         system: String,
         variants: Vec<(State, Vec<Measurement>)>,

@@ -1,26 +1,26 @@
-//! The messages of a command.
+//! The message patterns of commands.
 
 use std::fmt;
 
 use serde::Serialize;
 
-/// The messages of a command, if nothing goes wrong. A round waits for a quorum.
+/// The message pattern of a command in the absence of failures. Each round waits for a quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Rounds {
     /// The client asks a majority for a value.
     Query,
-    /// It does, and then gives a value to a majority.
+    /// The client queries a majority, then writes to a majority.
     QueryAndStore,
-    /// The client gives a value to a leader, which gives it to a quorum.
+    /// The client sends a value to a leader, which replicates it to a quorum.
     Led {
-        /// How many replicas lead, each for its share of the clients.
+        /// The number of leaders over which the clients are spread.
         leaders: usize,
         /// How many replicas have to answer the leader.
         quorum: usize,
         /// Whether the leader calls itself, too.
         itself: bool,
-        /// Whether the leader then tells all replicas, without waiting for them.
+        /// Whether the leader then multicasts a commit.
         commit: bool,
     },
 }
@@ -47,9 +47,10 @@ impl fmt::Display for Rounds {
                     f,
                     ", its round to all {replicas} until {quorum} of them have answered"
                 )?;
-                match commit {
-                    true => f.write_str(", and its multicast to all"),
-                    false => Ok(()),
+                if *commit {
+                    f.write_str(", and its multicast to all")
+                } else {
+                    Ok(())
                 }
             }
         }

@@ -7,7 +7,7 @@ use super::rounds::Rounds;
 use crate::compare::{Figure, Spread};
 use crate::metered::Requests;
 
-/// The figures of each system and its floor, and the ratios between them.
+/// Formats the results for each system and its floor, with their ratios.
 pub(super) fn of(results: &Results) -> String {
     let mut text = String::new();
     // Writing to a string does not fail.
@@ -33,7 +33,7 @@ pub(super) fn of(results: &Results) -> String {
     text
 }
 
-/// What the floors of the systems do.
+/// Appends a description of each floor.
 fn add_floors(text: &mut String, results: &Results) {
     let mut floors: Vec<(Rounds, Vec<&str>)> = Vec::new();
     for row in results.cells.iter().flat_map(|cell| &cell.rows) {
@@ -113,7 +113,7 @@ fn add_ratios(text: &mut String, rows: &[Row]) {
     }
 }
 
-/// What a figure is called here.
+/// Returns the column heading of a statistic.
 fn column(figure: Figure) -> &'static str {
     match figure {
         Figure::PerSecond => "commands/s",
@@ -126,7 +126,7 @@ fn microseconds(time: Option<f64>) -> String {
     time.map_or_else(|| "-".to_string(), |time| format!("{time:.1}"))
 }
 
-/// A median, and how far rounds are apart.
+/// Formats a median with its range over the rounds.
 fn spread(ratio: Option<Spread>) -> String {
     ratio.map_or_else(
         || "-".to_string(),

@@ -1,4 +1,4 @@
-//! openraft's network on tonic alone: a stream of entries to each follower, and calls for the rest.
+//! A plain tonic transport for openraft: a stream of entries to each follower, and unary calls for everything else.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -32,7 +32,7 @@ use crate::tonic_raft::tonic_raft_server::{TonicRaft, TonicRaftServer};
 use crate::tonic_raft::writes_gorums::{WritesReplica, WritesReplicaServer};
 use crate::tonic_raft::{Body, Pair};
 
-/// What a replica serves.
+/// Builds the server of one replica.
 pub(super) async fn serve(system: &System) -> Result<Server, Box<dyn Error + Send + Sync>> {
     let id = system.id().get().into();
     let configuration = system.configuration();
@@ -40,7 +40,7 @@ pub(super) async fn serve(system: &System) -> Result<Server, Box<dyn Error + Sen
     let nodes = nodes.map(|node| (node.id().get().into(), BasicNode::new(node.address())));
     let nodes: BTreeMap<u64, BasicNode> = nodes.collect();
     let leads = nodes.keys().next() == Some(&id);
-    // Clients know one leader only. On a busy machine, another could be elected.
+    // Clients do not follow leader changes, so avoid elections caused by machine load.
     let config = Config {
         enable_elect: leads,
         ..config()
@@ -66,7 +66,7 @@ impl Replica {
         let may_write =
             |it: &RaftMetrics<Types>| it.state.is_leader() && it.last_quorum_acked.is_some();
         if !may_write(&raft.metrics().borrow_watched()) {
-            // The first writes come before the election. Then a leader writes once a majority has answered it.
+            // The first writes arrive before the election. A leader accepts writes once a majority has acknowledged it.
             let wait = raft.wait(None);
             wait.metrics(may_write, "a leader that may write")
                 .await
@@ -92,7 +92,7 @@ impl TonicRaft for Replica {
         &self,
         requests: Request<Streaming<Body>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        // openraft ends with the first request that is missing or malformed.
+        // End the stream at the first failed or malformed request.
         let requests = requests.into_inner().map(|body| decode(&body?));
         let requests = requests.take_while(|it| std::future::ready(it.is_ok()));
         let requests = requests.filter_map(|it| std::future::ready(it.ok()));
@@ -129,7 +129,7 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-/// A connection that is made when it is first used.
+/// Creates a channel that connects on first use.
 pub(super) fn channel(address: &str) -> Channel {
     let endpoint = Endpoint::from_shared(format!("http://{address}"));
     let endpoint = endpoint.unwrap_or_else(|error| unreachable!("a socket's address: {error}"));
@@ -163,7 +163,7 @@ impl RaftNetworkV2<Types> for Peer {
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
         let appended = async {
-            // What cannot be encoded ends the stream.
+            // An encoding error ends the stream.
             let bodies = requests
                 .map(|it| encode(&it))
                 .take_while(|it| std::future::ready(it.is_ok()));

@@ -1,4 +1,4 @@
-//! Replicas, and a client of them.
+//! A local cluster and its client.
 
 use gorums_runtime::server::RunningServer;
 use gorums_runtime::{Manager, Server};
@@ -34,17 +34,17 @@ impl Cluster {
         })
     }
 
-    /// The service on all replicas.
+    /// Returns a stub for all replicas.
     pub(super) fn service(&self) -> ReadsConfiguration {
         ReadsConfiguration::new(self.manager.configuration())
     }
 
-    /// How many requests all replicas together got.
+    /// Returns the total number of requests received.
     pub(super) fn requests(&self) -> u64 {
         self.requests.get()
     }
 
-    /// Ends the client and the replicas.
+    /// Shuts down the client and the replicas.
     pub(super) async fn end(self) -> Result<(), Error> {
         self.manager.close();
         for server in self.servers {

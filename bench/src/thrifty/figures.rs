@@ -1,4 +1,4 @@
-//! What was measured of one kind of call.
+//! The results for one kind of call.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use hdrhistogram::Histogram;
 
 use crate::load::histogram;
 
-/// What was measured of one kind of call, in all rounds together.
+/// The results for one kind of call, pooled over all rounds.
 pub(super) struct Figures {
     latencies: Histogram<u64>,
     elapsed: Duration,
@@ -14,7 +14,7 @@ pub(super) struct Figures {
 }
 
 impl Figures {
-    /// Of no calls.
+    /// Creates empty results.
     pub(super) fn new() -> Self {
         Self {
             latencies: histogram(),
@@ -23,10 +23,9 @@ impl Figures {
         }
     }
 
-    /// Adds the calls of a round: how long they took in nanoseconds, how long the round took, and how many requests the
-    /// replicas got.
+    /// Adds a round: its latencies in nanoseconds, its duration and the number of requests received.
     pub(super) fn add(&mut self, latencies: &Histogram<u64>, elapsed: Duration, requests: u64) {
-        // All have the same bounds.
+        // Cannot fail: all histograms have the same bounds.
         let _ = self.latencies.add(latencies);
         self.elapsed += elapsed;
         self.requests += requests;
@@ -36,7 +35,7 @@ impl Figures {
         self.latencies.len()
     }
 
-    /// How many requests the replicas got for each call.
+    /// Returns the number of requests per call.
     pub(super) fn messages(&self) -> f64 {
         self.requests as f64 / self.calls() as f64
     }
@@ -45,7 +44,7 @@ impl Figures {
         self.calls() as f64 / self.elapsed.as_secs_f64()
     }
 
-    /// A quantile of the latencies, in microseconds.
+    /// Returns a latency quantile, in microseconds.
     pub(super) fn quantile(&self, quantile: f64) -> f64 {
         self.latencies.value_at_quantile(quantile) as f64 / 1e3
     }

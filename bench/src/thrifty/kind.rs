@@ -7,19 +7,19 @@ use gorums_runtime::{CallOptions, Thrifty};
 use crate::args;
 use crate::proto::reads_gorums::ReadsConfiguration;
 
-/// After this time a node is late as long as few of its replies are known. A call on loopback is much faster.
+/// The hedging delay until a node has enough latency samples. It far exceeds a loopback round trip.
 const UNKNOWN: Duration = Duration::from_millis(10);
 
 /// Which nodes a quorum call contacts.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Kind {
-    /// All.
+    /// All nodes.
     All,
     /// Any majority.
     Thrifty,
-    /// Any majority, and others in place of late nodes.
+    /// Any majority, with hedged requests to replace late nodes.
     Hedged,
-    /// The majority with the lowest latencies, and others in place of late nodes.
+    /// The fastest majority, with hedged requests to replace late nodes.
     FastestHedged,
 }
 
@@ -36,7 +36,7 @@ impl Kind {
         }
     }
 
-    /// The service, whose calls are of this kind. All calls of it share what they know of latencies.
+    /// Configures a stub for this kind of call. Its calls share their latency estimates.
     pub(super) fn of(
         self,
         service: &ReadsConfiguration,

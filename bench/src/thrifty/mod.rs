@@ -1,5 +1,5 @@
-//! Measures quorum calls to all nodes, to one quorum, and hedged, on replicas whose replies are late now and then. The client
-//! and the replicas are in one process, and connected over loopback.
+//! Compares broadcast, thrifty and hedged quorum calls on replicas that delay some replies. The client and the replicas
+//! run in one process and connect over loopback.
 
 mod cluster;
 mod figures;
@@ -22,10 +22,10 @@ use cluster::Cluster;
 use figures::Figures;
 use kind::Kind;
 
-/// Requests arrive within this time after they were sent, even those whose calls did not wait for a reply.
+/// The time allowed for requests to arrive, including those of calls that have already completed.
 const ARRIVAL: Duration = Duration::from_millis(10);
 
-/// Measures, and prints a table.
+/// Runs the benchmark and prints a table.
 pub(crate) fn run(args: &args::Thrifty) -> Result<(), Error> {
     let runtime = Builder::new_multi_thread()
         .worker_threads(args.threads.into())
@@ -37,7 +37,7 @@ pub(crate) fn run(args: &args::Thrifty) -> Result<(), Error> {
     Ok(())
 }
 
-/// Lets all kinds of calls take their turns, so that what else the machine does affects all of them.
+/// Interleaves the kinds of call, so that background load affects all alike.
 async fn all(args: &args::Thrifty) -> Result<[Figures; Kind::ALL.len()], Error> {
     let cluster = Cluster::start(args).await?;
     let service = cluster.service();
@@ -63,7 +63,7 @@ async fn settle(args: &args::Thrifty) {
     tokio::time::sleep(Duration::from_millis(args.late_by) + ARRIVAL).await;
 }
 
-/// Keeps calls in flight for this time. Returns how long they took, in nanoseconds.
+/// Runs a closed loop, and returns the latencies in nanoseconds.
 async fn calls(
     service: &ReadsConfiguration,
     args: &args::Thrifty,
@@ -71,18 +71,18 @@ async fn calls(
 ) -> Result<Histogram<u64>, Error> {
     let mut tasks = JoinSet::new();
     for _ in 0..args.concurrency {
-        tasks.spawn(one_after_the_other(service.clone(), args.payload, duration));
+        tasks.spawn(sequential_calls(service.clone(), args.payload, duration));
     }
     let mut all = histogram();
     for taken in tasks.join_all().await {
-        // All have the same bounds.
+        // Cannot fail: all histograms have the same bounds.
         let _ = all.add(taken?);
     }
     Ok(all)
 }
 
-/// Makes one call after the other for this time. Returns how long they took, in nanoseconds.
-async fn one_after_the_other(
+/// Makes sequential calls, and returns the latencies in nanoseconds.
+async fn sequential_calls(
     service: ReadsConfiguration,
     bytes: usize,
     duration: Duration,

@@ -1,4 +1,4 @@
-//! A replica whose replies are late now and then.
+//! A replica that delays some of its replies.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,7 +22,7 @@ impl Requests {
     }
 }
 
-/// Echoes, and delays a share of its replies at random.
+/// An echo replica that delays a random fraction of its replies.
 pub(super) struct Replica {
     late_share: f64,
     late_by: Duration,
@@ -31,7 +31,7 @@ pub(super) struct Replica {
 }
 
 impl Replica {
-    /// The replica with this index. Each has random numbers of its own.
+    /// Creates the replica at `index`, with its own random number generator.
     pub(super) fn new(args: &args::Thrifty, index: u16, requests: Requests) -> Self {
         let seed = args.seed.wrapping_add(index.into());
         Self {
@@ -52,7 +52,7 @@ impl ReadsReplica for Replica {
     async fn read(&self, ctx: &Context, payload: Payload) -> Result<Payload, Status> {
         self.requests.0.fetch_add(1, Ordering::Relaxed);
         if self.is_late() {
-            // The requests behind this one are not late.
+            // Do not delay the requests queued behind this one.
             ctx.release();
             tokio::time::sleep(self.late_by).await;
         }

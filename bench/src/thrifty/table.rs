@@ -6,7 +6,7 @@ use super::figures::Figures;
 use super::kind::Kind;
 use crate::args;
 
-/// The figures of each kind of call, and the ratios between them.
+/// Formats the results for each kind of call, with their ratios.
 pub(super) fn of(args: &args::Thrifty, figures: &[Figures; Kind::ALL.len()]) -> String {
     let mut text = String::new();
     let calls = match args.concurrency {
