@@ -14,8 +14,6 @@ use tonic::codegen::{BoxFuture, Service, http};
 use tonic::server::{Grpc, NamedService, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::servers::MAX_HANDLERS;
-
 /// The path of the server's only method.
 pub(crate) const PATH: &str = "/bench.Bare/Stream";
 
@@ -61,6 +59,8 @@ impl Decoder for Raw {
 #[derive(Clone, Copy)]
 pub(crate) struct BareServer {
     pub(crate) delay: Duration,
+    /// The maximum number of replies that are delayed concurrently.
+    pub(crate) max_delayed: usize,
 }
 
 impl NamedService for BareServer {
@@ -98,7 +98,7 @@ impl StreamingService<Bytes> for BareServer {
                     tokio::time::sleep(delay).await;
                     message
                 })
-                .buffered(MAX_HANDLERS)
+                .buffered(self.max_delayed)
                 .boxed()
         };
         ready(Ok(Response::new(replies)))

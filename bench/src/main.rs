@@ -6,16 +6,17 @@ mod client;
 mod compare;
 mod error;
 mod load;
-mod measured;
 mod memory;
-mod metered;
+mod metrics;
+mod metrics_overhead;
 mod payload;
 mod peers;
+mod process;
 mod progress;
 mod report;
 mod servers;
+mod stats;
 mod systems;
-mod targets;
 mod tcp;
 mod thrifty;
 mod usage;
@@ -53,11 +54,6 @@ mod storage {
     gorums_runtime::include_proto!("proto");
 }
 
-/// An allocator that counts allocations.
-#[cfg(feature = "allocations")]
-#[global_allocator]
-static ALLOCATOR: &stats_alloc::StatsAlloc<std::alloc::System> = &stats_alloc::INSTRUMENTED_SYSTEM;
-
 fn main() -> ExitCode {
     let outcome = match Args::parse().mode {
         Mode::Server(server) => servers::run(&server),
@@ -65,7 +61,7 @@ fn main() -> ExitCode {
         Mode::Memory(args) => memory::run(&args),
         Mode::Compare(compare) => compare::run(&compare),
         Mode::Peers(args) => peers::run(&args),
-        Mode::Metrics(args) => metered::run(&args),
+        Mode::Metrics(args) => metrics_overhead::run(&args),
         Mode::Thrifty(args) => thrifty::run(&args),
         Mode::Systems(args) => systems::run(&args),
         Mode::Replica(args) => systems::serve(&args),

@@ -2,15 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use serde::{Deserialize, Serialize};
 use tokio::task::JoinHandle;
 
 use crate::args::{Call, Memory, majority};
 use crate::client::{Client, Load};
 use crate::error::Error;
-use crate::load::{Tally, runtime};
+use crate::load::runtime;
 use crate::proto::Payload;
 use crate::servers::Servers;
+use crate::stats::{Tally, Waiting};
 use crate::{payload, report, usage};
 
 /// The servers' delay for replies that must not arrive, in milliseconds.
@@ -24,19 +24,6 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The number of calls to start at once. HTTP/2 servers treat a burst of thousands as an attack.
 const BURST: u32 = 100;
-
-/// The memory usage of in-flight calls.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Waiting {
-    pub(crate) calls: u32,
-    pub(crate) n: usize,
-    /// The growth of the client's resident memory, in bytes per call and node.
-    pub(crate) resident: f64,
-    /// The growth of the client's allocations, in bytes per call and node, if they are counted.
-    pub(crate) allocated: Option<f64>,
-    /// The client's peak memory, in bytes.
-    pub(crate) peak_memory: Option<u64>,
-}
 
 /// Measures one system, and prints the results. A process can do so only once, because its memory does not shrink.
 pub(crate) fn run(args: &Memory) -> Result<(), Error> {

@@ -18,10 +18,10 @@ use crate::proto::bench_gorums::{BenchReplica, BenchReplicaServer};
 use crate::proto::plain_server::{Plain, PlainServer};
 use crate::storage::storage_gorums::{StorageReplica, StorageReplicaServer};
 use crate::storage::{ReadRequest, ReadResponse, WriteRequest, WriteResponse};
-use crate::{metered, tcp, usage};
+use crate::{metrics, tcp, usage};
 
 /// The maximum number of concurrent handlers per client.
-pub(crate) const MAX_HANDLERS: usize = 100_000;
+const MAX_HANDLERS: usize = 100_000;
 
 /// The HTTP/2 connection window of a slow server, from which h2 derives its limit on buffered small frames. The
 /// hand-written client sends two frames per call, and exceeds the default limit when `memory` starts thousands of
@@ -136,12 +136,15 @@ async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Resul
         .add_replica(BenchReplicaServer::new(echo))
         .add_replica(StorageReplicaServer::new(Register::default()))
         .add_service(plain)
-        .add_service(BareServer { delay })
+        .add_service(BareServer {
+            delay,
+            max_delayed: MAX_HANDLERS,
+        })
         .max_message_size(usize::MAX)
         // A slow server must run all handlers that `memory` starts.
         .stream_limits(StreamLimits::new().handlers(MAX_HANDLERS));
     let router = if args.metrics {
-        metered::server(router)?
+        metrics::server(router)?
     } else {
         router
     };

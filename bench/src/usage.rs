@@ -2,6 +2,11 @@
 
 use std::time::Duration;
 
+/// An allocator that counts allocations.
+#[cfg(feature = "allocations")]
+#[global_allocator]
+static ALLOCATOR: &stats_alloc::StatsAlloc<std::alloc::System> = &stats_alloc::INSTRUMENTED_SYSTEM;
+
 /// Returns the CPU time of this process.
 pub(crate) fn cpu() -> Option<Duration> {
     cpu_time::ProcessTime::try_now()
@@ -51,7 +56,7 @@ fn status(name: &str) -> Option<u64> {
 /// Returns the number of allocations, if they are counted.
 pub(crate) fn allocations() -> Option<usize> {
     #[cfg(feature = "allocations")]
-    return Some(crate::ALLOCATOR.stats().allocations);
+    return Some(ALLOCATOR.stats().allocations);
     #[cfg(not(feature = "allocations"))]
     None
 }
@@ -60,7 +65,7 @@ pub(crate) fn allocations() -> Option<usize> {
 pub(crate) fn allocated() -> Option<u64> {
     #[cfg(feature = "allocations")]
     {
-        let stats = crate::ALLOCATOR.stats();
+        let stats = ALLOCATOR.stats();
         let allocated = stats
             .bytes_allocated
             .saturating_sub(stats.bytes_deallocated);

@@ -13,7 +13,7 @@ use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::{Code, Request, Streaming};
 
-use super::channel;
+use super::channel::channel;
 use crate::bare::{PATH, Raw};
 use crate::error::Error;
 use crate::servers::Servers;

@@ -6,7 +6,8 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tonic::transport::Channel;
 
-use super::{channel, text};
+use super::channel::channel;
+use super::load::text;
 use crate::error::Error;
 use crate::proto::Payload;
 use crate::proto::plain_client::PlainClient;

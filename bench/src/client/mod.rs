@@ -2,32 +2,19 @@
 
 mod bare;
 mod by_hand;
+mod channel;
+mod load;
 mod ours;
-
-use tonic::transport::{Channel, Endpoint};
 
 use crate::args::{Call, System};
 use crate::error::Error;
-use crate::proto::Payload;
 use crate::servers::Servers;
 use crate::tcp::TcpClient;
 
 use bare::Bare;
 use by_hand::ByHand;
+pub(crate) use load::Load;
 use ours::Ours;
-
-/// A load generator.
-pub(crate) trait Load {
-    /// The handle to the running load.
-    type Output;
-
-    /// Generates load with `call`. It is generic so that each system and call type is monomorphized, and none pays for
-    /// the size of another's futures.
-    fn of<C, F>(self, call: C) -> Self::Output
-    where
-        C: Fn(&Payload) -> F + Clone + Send + Sync + 'static,
-        F: Future<Output = Result<(), String>> + Send + 'static;
-}
 
 /// A client of one system, connected to all servers.
 pub(crate) enum Client {
@@ -88,30 +75,6 @@ impl Client {
             }),
         }
     }
-}
-
-/// Connects to a server, for the clients that use tonic directly.
-///
-/// The HTTP/2 reset limits are raised: a hand-written call drops its remaining requests once it has a quorum, and with
-/// the default limits the connection fails at a few thousand calls per second.
-async fn channel(address: &str) -> Result<Channel, Error> {
-    let error = |source: tonic::transport::Error| Error::Connect {
-        address: address.to_string(),
-        source: source.into(),
-    };
-    Endpoint::from_shared(format!("http://{address}"))
-        .map_err(error)?
-        .tcp_nodelay(true)
-        .http2_max_local_error_reset_streams(None)
-        .http2_max_concurrent_reset_streams(16_384)
-        .connect()
-        .await
-        .map_err(error)
-}
-
-/// Formats an error.
-fn text(error: impl std::fmt::Display) -> String {
-    error.to_string()
 }
 
 #[cfg(test)]

@@ -6,10 +6,10 @@ use std::time::SystemTime;
 use futures::{FutureExt, TryFutureExt};
 use gorums_runtime::{Correction, Manager, Replies, Transport};
 
-use super::{Load, text};
+use super::load::{Load, text};
 use crate::args::{Call, System};
 use crate::error::Error;
-use crate::metered;
+use crate::metrics;
 use crate::proto::Payload;
 use crate::proto::bench_gorums::{BenchConfiguration, BenchNode, BenchQuorumSpec};
 use crate::servers::Servers;
@@ -95,7 +95,7 @@ impl Ours {
             .transport(transport)
             .max_message_size(usize::MAX);
         let manager = if metrics {
-            metered::client(manager)?
+            metrics::client(manager)?
         } else {
             manager
         };

@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::Summary;
-use super::process::{self, Job};
+use super::results::Load;
 use crate::args::{Call, Compare, Memory, Run, Setup, System, majority};
 use crate::error::Error;
-use crate::measured::Measured;
-use crate::memory::Waiting;
+use crate::process::{self, Job};
 use crate::progress::Progress;
 use crate::servers::Servers;
+use crate::stats::{Measured, Summary, Waiting};
 
 /// The estimated time for a process to start, connect and exit.
 const START: Duration = Duration::from_millis(60);
@@ -36,16 +35,6 @@ pub(super) struct Measurer<'a> {
     progress: Progress,
     /// The systems that the remote servers do not support, and the reasons.
     left_out: BTreeMap<System, String>,
-}
-
-/// The offered load: a closed or an open loop.
-#[derive(Clone, Copy, Debug, PartialEq, serde::Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Load {
-    /// Calls in flight.
-    Concurrency(u32),
-    /// Calls per second.
-    Rate(u64),
 }
 
 impl<'a> Measurer<'a> {
@@ -162,15 +151,5 @@ pub(super) fn quorum_calls(
         },
         slow: 0,
         json: false,
-    }
-}
-
-impl std::fmt::Display for Load {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Concurrency(1) => f.write_str("1 call in flight"),
-            Self::Concurrency(concurrency) => write!(f, "{concurrency} calls in flight"),
-            Self::Rate(rate) => write!(f, "{rate} calls per second"),
-        }
     }
 }

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use super::Tally;
 use crate::client::Load;
 use crate::proto::Payload;
+use crate::stats::Tally;
 
 /// A load with a fixed number of calls in flight.
 pub(crate) struct Closed {

@@ -2,7 +2,6 @@
 
 mod closed;
 mod open;
-mod tally;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,13 +12,12 @@ use tokio::runtime::{Builder, Runtime};
 use crate::args::{Run, Setup};
 use crate::client::Client;
 use crate::error::Error;
-use crate::measured::{Measured, Used};
 use crate::servers::Servers;
+use crate::stats::{Measured, Tally, Used};
 use crate::{payload, report, usage};
 
 use closed::Closed;
 use open::Open;
-pub(crate) use tally::{Calls, Tally, histogram};
 
 /// The maximum time to extend a measurement in which no call has completed.
 const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(10);

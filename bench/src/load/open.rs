@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use tokio::runtime::Handle;
 
-use super::Tally;
 use crate::client::Load;
 use crate::proto::Payload;
+use crate::stats::Tally;
 use crate::usage;
 
 /// How many calls may be in flight. Beyond that, the system is overloaded and further calls are errors.

@@ -10,7 +10,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::{Counted, Loops, per_second};
+use super::loops::{Loops, per_second};
+use super::system::Counted;
 
 /// The maximum number of messages that a sender queues.
 pub(super) const AHEAD: usize = 64;

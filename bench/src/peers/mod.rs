@@ -2,6 +2,7 @@
 //! one process and connect over loopback.
 
 mod by_hand;
+mod loops;
 mod system;
 
 use std::time::{Duration, Instant};
@@ -15,11 +16,12 @@ use tokio::runtime::Builder;
 
 use crate::args::Peers;
 use crate::error::Error;
-use crate::load::histogram;
 use crate::payload;
 use crate::proto::Payload;
 use crate::proto::peers_gorums::{PeersConfiguration, PeersNode, PeersReplicaServer};
-use system::{Counted, Member, Members};
+use crate::stats::histogram;
+use loops::{Loops, per_second};
+use system::{Member, Members};
 
 /// The size of a snapshot chunk, in bytes.
 const CHUNK: usize = 32 * 1024;
@@ -70,40 +72,6 @@ async fn all(args: &Peers) -> Result<(), Error> {
         );
     }
     snapshot(args, &loops).await
-}
-
-/// The parameters of a measurement loop.
-struct Loops {
-    duration: Duration,
-    warmup: Duration,
-    payload: Payload,
-}
-
-impl Loops {
-    /// Makes sequential calls, and returns the latencies after the warm-up in nanoseconds.
-    async fn run<F>(&self, call: impl Fn(Payload) -> F) -> Result<Histogram<u64>, Error>
-    where
-        F: Future<Output = Result<(), NodeError>>,
-    {
-        let begin = Instant::now();
-        let mut taken = histogram();
-        let mut start = begin;
-        while start - begin < self.warmup + self.duration {
-            let outcome = call(self.payload.clone()).await;
-            outcome.map_err(|error| Error::NoCall {
-                system: "peers",
-                error: error.to_string(),
-            })?;
-            let end = Instant::now();
-            if end - begin > self.warmup {
-                let nanoseconds = u64::try_from((end - start).as_nanos()).unwrap_or(u64::MAX);
-                taken.saturating_record(nanoseconds);
-            }
-            start = end;
-            tokio::task::coop::consume_budget().await;
-        }
-        Ok(taken)
-    }
 }
 
 fn ping(node: &PeersNode, payload: Payload) -> impl Future<Output = Result<(), NodeError>> + use<> {
@@ -173,14 +141,6 @@ async fn spread(n: u32, loops: &Loops) -> Result<f64, Error> {
         sending.abort();
     }
     Ok(per_second)
-}
-
-/// Returns the rate at which `count` increases after the warm-up.
-async fn per_second(loops: &Loops, count: impl Fn() -> u64) -> f64 {
-    tokio::time::sleep(loops.warmup).await;
-    let (before, start) = (count(), Instant::now());
-    tokio::time::sleep(loops.duration).await;
-    (count() - before) as f64 / start.elapsed().as_secs_f64()
 }
 
 /// Measures calls to a node before and during a snapshot transfer to it.

@@ -8,8 +8,7 @@ use gorums_runtime::quorum::ReadWrite;
 use gorums_runtime::{CallOptions, Configuration, Server};
 use harness::disk::Disk;
 
-use super::CALL_TIMEOUT;
-use super::candidate::{Candidate, Client};
+use super::candidate::{CALL_TIMEOUT, Candidate, Client};
 use super::rounds::Rounds;
 use crate::args::Serves;
 

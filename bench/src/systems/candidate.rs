@@ -1,10 +1,15 @@
 //! The interface between the benchmark and a replicated system.
 
+use std::time::Duration;
+
 use futures::future::BoxFuture;
 use gorums_runtime::Configuration;
 
 use super::rounds::Rounds;
 use crate::args::{Serves, State};
+
+/// The clients' call timeout. A healthy run never reaches it.
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A replicated system with a workload.
 pub(super) trait Candidate {

@@ -7,8 +7,7 @@ use futures::future::BoxFuture;
 use gorums_runtime::{Configuration, Server, System};
 use harness::disk::Disk;
 
-use super::CALL_TIMEOUT;
-use super::candidate::{Candidate, Client};
+use super::candidate::{CALL_TIMEOUT, Candidate, Client};
 use super::rounds::Rounds;
 use crate::args::Serves;
 

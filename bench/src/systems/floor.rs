@@ -6,8 +6,7 @@ use gorums_runtime::errors::{NodeError, QuorumCallError};
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{CallOptions, Configuration, Context, Server, System};
 
-use super::CALL_TIMEOUT;
-use super::candidate::{Candidate, Client};
+use super::candidate::{CALL_TIMEOUT, Candidate, Client};
 use super::rounds::Rounds;
 use crate::args::Serves;
 use crate::payload;

@@ -17,8 +17,8 @@ use super::candidate::{Candidate, Client};
 use super::replicas::Replicas;
 use crate::args;
 use crate::error::Error;
-use crate::load::{Tally, using};
-use crate::measured::{Measured, Used};
+use crate::load::using;
+use crate::stats::{Measured, Tally, Used};
 
 /// The key of commands that conflict.
 const SHARED: &str = "shared";

@@ -31,9 +31,6 @@ use measure::{Measurement, Setting, measure};
 pub(crate) use replica::serve;
 use results::{Cell, Results, Row};
 
-/// The clients' call timeout. A healthy run never reaches it.
-const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-
 /// The estimated time for a process to start, connect and exit.
 const START: Duration = Duration::from_millis(300);
 

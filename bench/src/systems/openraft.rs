@@ -10,8 +10,7 @@ use openraft_kv::proto::store::Pair;
 use openraft_kv::proto::store::store_gorums::StoreNode;
 use tonic::transport::Channel;
 
-use super::CALL_TIMEOUT;
-use super::candidate::{Candidate, Client};
+use super::candidate::{CALL_TIMEOUT, Candidate, Client};
 use super::rounds::Rounds;
 use super::tonic_raft::channel;
 use crate::args::{Serves, State, majority};

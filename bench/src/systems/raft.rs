@@ -7,8 +7,7 @@ use harness::disk::Disk;
 use raft::proto::clients_gorums::ClientsConfiguration;
 use raft::{Replica, ReplicaError};
 
-use super::CALL_TIMEOUT;
-use super::candidate::{Candidate, Client};
+use super::candidate::{CALL_TIMEOUT, Candidate, Client};
 use super::rounds::Rounds;
 use crate::args::{Serves, majority};
 

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::{abd, epaxos, floor, openraft, raft, tonic_raft};
 use crate::args::{self, Serves};
 use crate::error::Error;
-use crate::metered::Requests;
+use crate::metrics::Requests;
 
 /// How long the replicas may take to connect to each other.
 const CONNECTING: Duration = Duration::from_secs(10);

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::measure::{Measurement, Setting};
 use super::rounds::Rounds;
 use crate::args::State;
-use crate::compare::{Figure, Spread, Summary};
+use crate::stats::{Figure, Spread, Summary};
 
 /// The results for all systems, with a description of the machine.
 #[derive(Debug, Serialize)]

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use super::results::{Cell, Figures, Results, Row};
 use super::rounds::Rounds;
-use crate::compare::{Figure, Spread};
-use crate::metered::Requests;
+use crate::metrics::Requests;
+use crate::stats::{Figure, Spread};
 
 /// Formats the results for each system and its floor, with their ratios.
 pub(super) fn of(results: &Results) -> String {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 
-use crate::load::histogram;
+use crate::stats::histogram;
 
 /// The results for one kind of call, pooled over all rounds.
 pub(super) struct Figures {

@@ -15,9 +15,9 @@ use tokio::task::JoinSet;
 
 use crate::args;
 use crate::error::Error;
-use crate::load::histogram;
 use crate::payload;
 use crate::proto::reads_gorums::ReadsConfiguration;
+use crate::stats::histogram;
 use cluster::Cluster;
 use figures::Figures;
 use kind::Kind;

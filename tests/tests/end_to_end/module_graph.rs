@@ -1,5 +1,5 @@
-//! Import rules for `gorums-runtime`: layering, no cycles between folders, and no cycle of more
-//! than two files.
+//! Import rules for `gorums-runtime` and `gorums-bench`: layering, no cycles between folders, and no
+//! cycle of more than two files.
 
 pub(crate) mod crate_modules;
 mod cycles;
@@ -49,11 +49,13 @@ pub(crate) const LAYERS: [(&str, &[&str]); 10] = [
 /// The imported names, keyed by importing file and defining file.
 pub(crate) type Edges = BTreeMap<(String, String), BTreeSet<String>>;
 
-/// The runtime's import graph. Parsing is slow, so the tests share it.
-static RUNTIME: LazyLock<Edges> = LazyLock::new(|| {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../gorums-runtime/src");
-    CrateModules::read(&source).edges()
-});
+/// The runtime's imports. Parsing is slow, so the tests share the result.
+static RUNTIME: LazyLock<Edges> = LazyLock::new(|| imports("gorums-runtime/src", "lib.rs"));
+
+fn imports(source: &str, root: &str) -> Edges {
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    CrateModules::read(&repository.join(source), root).edges()
+}
 
 /// The folder that a file is in. A file at the crate's root is a folder of its own.
 fn folder(file: &str) -> &str {
@@ -81,10 +83,8 @@ fn names(names: &BTreeSet<String>) -> String {
         .join(", ")
 }
 
-#[test]
-fn import_cycles_have_at_most_two_files() {
-    let edges = &*RUNTIME;
-    assert!(edges.len() > 200, "{} edges", edges.len());
+/// Asserts that no import cycle has more than two files.
+fn assert_no_file_cycles(edges: &Edges) {
     let pairs = edges.keys().map(|(from, to)| (from.as_str(), to.as_str()));
     let found: Vec<String> = cycles(pairs)
         .iter()
@@ -101,9 +101,7 @@ fn import_cycles_have_at_most_two_files() {
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
-#[test]
-fn folders_have_no_import_cycles() {
-    let edges = &*RUNTIME;
+fn assert_no_folder_cycles(edges: &Edges) {
     let between = edges
         .iter()
         .filter(|((from, to), _)| folder(from) != folder(to));
@@ -121,6 +119,21 @@ fn folders_have_no_import_cycles() {
         }
     }
     assert!(found.is_empty(), "{found}");
+}
+
+#[test]
+fn runtime_has_no_import_cycles() {
+    assert!(RUNTIME.len() > 200, "{} edges", RUNTIME.len());
+    assert_no_file_cycles(&RUNTIME);
+    assert_no_folder_cycles(&RUNTIME);
+}
+
+#[test]
+fn bench_has_no_import_cycles() {
+    let edges = imports("bench/src", "main.rs");
+    assert!(edges.len() > 100, "{} edges", edges.len());
+    assert_no_file_cycles(&edges);
+    assert_no_folder_cycles(&edges);
 }
 
 /// Returns the position of a runtime file in [`LAYERS`]. A layer's own files come after its

@@ -35,10 +35,10 @@ struct Import {
 }
 
 impl CrateModules {
-    /// Reads the crate whose `lib.rs` is in `source`.
-    pub(super) fn read(source: &Path) -> Self {
+    /// Reads the crate whose root file, `lib.rs` or `main.rs`, is in `source`.
+    pub(super) fn read(source: &Path, root: &str) -> Self {
         let mut modules = Self::default();
-        modules.read_file(source, "lib.rs", Vec::new());
+        modules.read_file(source, root, Vec::new());
         modules
     }
 
@@ -68,7 +68,7 @@ impl CrateModules {
             fs::read_to_string(source.join(file)).unwrap_or_else(|error| panic!("{file}: {error}"));
         let parsed = syn::parse_file(&text).unwrap_or_else(|error| panic!("{file}: {error}"));
         let folder = match file.rsplit_once('/') {
-            _ if file == "lib.rs" => String::new(),
+            _ if path.is_empty() => String::new(),
             Some((folder, "mod.rs")) => format!("{folder}/"),
             _ => format!("{}/", file.trim_end_matches(".rs")),
         };

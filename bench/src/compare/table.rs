@@ -2,54 +2,10 @@
 
 use std::fmt::Write;
 
+use super::results::{Cell, Checked, Comparison, Ratios, SLOW, SlowCell, WAITING};
 use crate::args::System;
-use crate::compare::{Cell, Comparison, Figure, Ratios, SLOW, SlowCell, Spread, Summary, WAITING};
-use crate::measured::Measured;
-use crate::memory::Waiting;
-use crate::targets::Checked;
-
-/// Formats the results for one system.
-pub(crate) fn of_one(system: System, measured: &Measured) -> String {
-    let mut text = String::new();
-    let mut line = |name: &str, value: String| {
-        // Writing to a string does not fail.
-        let _ = writeln!(text, "{name:<28} {value:>12}");
-    };
-    line("system", system.name().to_string());
-    line("calls per second", format!("{:.0}", measured.per_second));
-    line("latency p50, us", format!("{:.1}", measured.p50));
-    line("latency p90, us", format!("{:.1}", measured.p90));
-    line("latency p99, us", format!("{:.1}", measured.p99));
-    line("latency p99.9, us", format!("{:.1}", measured.p999));
-    line("latency max, us", format!("{:.1}", measured.max));
-    line("client CPU per call, us", some(measured.client_cpu));
-    line("servers' CPU per call, us", some(measured.server_cpu));
-    line("allocations per call", some(measured.allocations));
-    line("client's peak memory, MiB", mebibytes(measured.peak_memory));
-    line("calls", measured.calls.to_string());
-    line("errors", measured.errors.to_string());
-    if let Some(error) = &measured.error {
-        let _ = writeln!(text, "an error: {error}");
-    }
-    text
-}
-
-/// Formats the results of a memory measurement.
-pub(super) fn of_waiting(system: System, waiting: &Waiting) -> String {
-    let mut text = String::new();
-    let mut line = |name: &str, value: String| {
-        let _ = writeln!(text, "{name:<32} {value:>12}");
-    };
-    line("system", system.name().to_string());
-    line("calls that wait", waiting.calls.to_string());
-    line(
-        "resident, B per call and node",
-        format!("{:.0}", waiting.resident),
-    );
-    line("allocated, B per call and node", whole(waiting.allocated));
-    line("peak memory, MiB", mebibytes(waiting.peak_memory));
-    text
-}
+use crate::report::{mebibytes, some, whole};
+use crate::stats::{Figure, Spread, Summary, Waiting};
 
 /// Formats the results for all systems.
 pub(crate) fn of_all(comparison: &Comparison) -> String {
@@ -231,18 +187,6 @@ pub(super) fn title(cell: &Cell) -> String {
     )
 }
 
-fn some(figure: Option<f64>) -> String {
-    figure.map_or_else(|| "-".to_string(), |figure| format!("{figure:.1}"))
-}
-
-fn whole(figure: Option<f64>) -> String {
-    figure.map_or_else(|| "-".to_string(), |figure| format!("{figure:.0}"))
-}
-
-fn mebibytes(bytes: Option<u64>) -> String {
-    some(bytes.map(|bytes| bytes as f64 / f64::from(1 << 20)))
-}
-
 fn spread(ratio: Option<Spread>) -> String {
     ratio.map_or_else(
         || "-".to_string(),
@@ -253,8 +197,8 @@ fn spread(ratio: Option<Spread>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compare::tests::comparison;
-    use crate::targets;
+    use crate::compare::results::tests::comparison;
+    use crate::compare::targets;
 
     fn shown() -> String {
         let mut comparison = comparison();

@@ -5,11 +5,11 @@ use std::path::Path;
 use plotters::coord::Shift;
 use plotters::prelude::*;
 
+use super::results::{Cell, Comparison};
 use super::table::title;
 use crate::args::System;
-use crate::compare::{Cell, Comparison};
 use crate::error::Error;
-use crate::measured::Measured;
+use crate::stats::Measured;
 
 /// The size of one plot.
 const PLOT: (u32, u32) = (460, 300);
@@ -144,7 +144,7 @@ fn color(system: System) -> RGBColor {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compare::tests::comparison;
+    use crate::compare::results::tests::comparison;
 
     #[test]
     fn a_plot_names_settings_and_systems() {

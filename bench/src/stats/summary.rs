@@ -2,8 +2,7 @@
 
 use serde::Serialize;
 
-use super::figure::median;
-use crate::measured::Measured;
+use super::measured::Measured;
 
 /// The results of several rounds.
 #[derive(Clone, Debug, Serialize)]
@@ -56,6 +55,13 @@ fn each(rounds: &[Measured], pick: impl Fn(&[f64]) -> Option<f64>) -> Measured {
         errors: rounds.iter().map(|it| it.errors).sum(),
         error: rounds.iter().find_map(|it| it.error.clone()),
     }
+}
+
+/// Returns the median of a sorted sample.
+pub(super) fn median(sorted: &[f64]) -> Option<f64> {
+    let upper = sorted.get(sorted.len() / 2)?;
+    let lower = sorted.get((sorted.len() - 1) / 2)?;
+    Some((lower + upper) / 2.0)
 }
 
 #[cfg(test)]

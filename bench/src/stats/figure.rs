@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 
-use super::Summary;
-use crate::measured::Measured;
+use super::measured::Measured;
+use super::summary::{Summary, median};
 
 /// A statistic on which systems are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,17 +81,10 @@ impl Spread {
     }
 }
 
-/// Returns the median of a sorted sample.
-pub(super) fn median(sorted: &[f64]) -> Option<f64> {
-    let upper = sorted.get(sorted.len() / 2)?;
-    let lower = sorted.get((sorted.len() - 1) / 2)?;
-    Some((lower + upper) / 2.0)
-}
-
 #[cfg(test)]
 mod tests {
-    use super::super::summary::tests::summary;
     use super::*;
+    use crate::stats::summary;
 
     #[test]
     fn the_median_is_in_the_middle() {

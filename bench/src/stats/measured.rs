@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::load::Calls;
+use super::tally::Calls;
 
 /// The results for one system.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -65,4 +65,17 @@ impl Measured {
             error: ended.error,
         }
     }
+}
+
+/// The memory usage of in-flight calls.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Waiting {
+    pub(crate) calls: u32,
+    pub(crate) n: usize,
+    /// The growth of the client's resident memory, in bytes per call and node.
+    pub(crate) resident: f64,
+    /// The growth of the client's allocations, in bytes per call and node, if they are counted.
+    pub(crate) allocated: Option<f64>,
+    /// The client's peak memory, in bytes.
+    pub(crate) peak_memory: Option<u64>,
 }

@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 
+use super::results::{Cell, Checked, Comparison, Load, SLOW, WAITING};
 use crate::args::System::{self, Bare, Grpc, Streams, Tcp, Tonic};
-use crate::compare::Figure::{self, Allocations, ClientCpu, P50, PerSecond, ServerCpu};
-use crate::compare::{Cell, Comparison, Load, SLOW, WAITING};
+use crate::stats::Figure::{self, Allocations, ClientCpu, P50, PerSecond, ServerCpu};
 
 /// A bound on a statistic.
 #[derive(Clone, Copy, Debug)]
@@ -111,15 +111,6 @@ const RESOURCES: [Target; 6] = {
     ]
 };
 
-/// A target and the measured value.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub(crate) struct Checked {
-    pub(crate) target: String,
-    pub(crate) bound: String,
-    pub(crate) measured: f64,
-    pub(crate) met: bool,
-}
-
 /// Checks the targets that `comparison` covers.
 pub(crate) fn check(comparison: &Comparison) -> Vec<Checked> {
     let all = ONE_CALL
@@ -223,7 +214,7 @@ impl std::fmt::Display for Setting {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compare::tests::comparison;
+    use crate::compare::results::tests::comparison;
 
     fn find<'a>(checked: &'a [Checked], target: &str) -> &'a Checked {
         let mut all = checked.iter();

@@ -1,0 +1,24 @@
+//! The tonic channel of the baseline clients.
+
+use tonic::transport::{Channel, Endpoint};
+
+use crate::error::Error;
+
+/// Connects to a server, for the clients that use tonic directly.
+///
+/// The HTTP/2 reset limits are raised: a hand-written call drops its remaining requests once it has a quorum, and with
+/// the default limits the connection fails at a few thousand calls per second.
+pub(super) async fn channel(address: &str) -> Result<Channel, Error> {
+    let error = |source: tonic::transport::Error| Error::Connect {
+        address: address.to_string(),
+        source: source.into(),
+    };
+    Endpoint::from_shared(format!("http://{address}"))
+        .map_err(error)?
+        .tcp_nodelay(true)
+        .http2_max_local_error_reset_streams(None)
+        .http2_max_concurrent_reset_streams(16_384)
+        .connect()
+        .await
+        .map_err(error)
+}
