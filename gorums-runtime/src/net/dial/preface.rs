@@ -10,6 +10,7 @@ use futures::FutureExt;
 use futures::task::AtomicWaker;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::watch;
+use tokio::task::coop::unconstrained;
 
 use crate::net::io::{BoxedConnection, Frames, LargeTransfer, Turns};
 use crate::net::tls::TlsError;
@@ -23,14 +24,17 @@ const HTTP2: u8 = 0;
 /// The first byte of an alert of TLS.
 const TLS_ALERT: u8 = 0x15;
 
+/// More than the settings and pings that a server sends on an unused connection.
+const MAX_READ_AHEAD_BYTES: usize = 4096;
+
 /// A connection on which the client has sent its preface, and the node has answered in HTTP/2. HTTP/2 itself still writes
 /// the preface and reads the answer.
 pub(crate) struct Begun {
     connection: BoxedConnection,
     /// How many bytes of the preface HTTP/2 has not written yet.
     unwritten: usize,
-    /// Whether HTTP/2 has not read the first byte yet.
-    is_unread: bool,
+    /// The bytes that were received before HTTP/2 took the connection over.
+    unread: Vec<u8>,
     given_up: Arc<GivenUp>,
     turns: Turns,
     /// Of a connection that carries nothing else, for as long as it lasts.
@@ -68,7 +72,7 @@ impl Begun {
             (Ok(_), [HTTP2]) => Ok(Self {
                 connection,
                 unwritten: PREFACE.len(),
-                is_unread: true,
+                unread: vec![HTTP2],
                 given_up: Arc::default(),
                 turns: Turns::default(),
                 large: None,
@@ -84,6 +88,18 @@ impl Begun {
                 _ => error,
             }),
         }
+    }
+
+    /// Reads ahead to find out whether the node has closed the connection or sent a GOAWAY. Does not wait.
+    pub(super) fn is_usable(&mut self) -> bool {
+        while self.unread.len() < MAX_READ_AHEAD_BYTES {
+            match unconstrained(self.connection.read_buf(&mut self.unread)).now_or_never() {
+                Some(Ok(1..)) => {}
+                Some(_) => return false,
+                None => break,
+            }
+        }
+        self.given_up.check().is_ok() && !Frames::default().pass(&self.unread)
     }
 
     /// The connection, for large transfers.
@@ -128,10 +144,11 @@ impl AsyncRead for Begun {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         self.given_up.check()?;
-        if self.is_unread && buffer.remaining() > 0 {
-            self.is_unread = false;
-            buffer.put_slice(&[HTTP2]);
-            self.note_read(&[HTTP2]);
+        if !self.unread.is_empty() {
+            let mut unread = std::mem::take(&mut self.unread);
+            self.unread = unread.split_off(unread.len().min(buffer.remaining()));
+            buffer.put_slice(&unread);
+            self.note_read(&unread);
             return Poll::Ready(Ok(()));
         }
         let before = buffer.filled().len();

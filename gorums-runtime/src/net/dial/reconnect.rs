@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 use std::{fmt, io};
 
 use tokio::sync::oneshot;
@@ -14,6 +15,9 @@ use super::options::ConnectionOptions;
 use super::preface::{Begun, GivenUp};
 use crate::rpc::{NodeAddress, ProvedIdentity};
 use crate::util::{AbortOnDrop, Mutex, Tasks};
+
+/// The age from which a connection is checked before its first use.
+const MAX_UNCHECKED_AGE: Duration = Duration::from_millis(50);
 
 /// Makes the connections to one node, and spaces out attempts after failures.
 ///
@@ -70,15 +74,19 @@ impl Attempts {
             {
                 return Err(failure.shared());
             }
-            if let Some(connection) = self.attempt().await? {
+            // For the same reason, a connection may have been unattended for long. A fresh one is not checked, because a
+            // node that closes each connection at once would then be redialled without a back-off.
+            if let Some((mut connection, established)) = self.attempt().await?
+                && (established.elapsed() < MAX_UNCHECKED_AGE || connection.is_usable())
+            {
                 return Ok(connection);
             }
         }
     }
 
     /// Dials in a task of its own, so that the attempt ends in time even if the call that needs it is cancelled. Returns
-    /// `None` if it fails.
-    async fn attempt(&self) -> io::Result<Option<Begun>> {
+    /// the connection and the time at which it was established, or `None` if the attempt fails.
+    async fn attempt(&self) -> io::Result<Option<(Begun, Instant)>> {
         let (tell, outcome) = oneshot::channel();
         let attempts = self.clone();
         let _attempt = AbortOnDrop(self.0.tasks.spawn(async move {
@@ -86,7 +94,7 @@ impl Attempts {
             let connection = outcome.map_err(|cause| attempts.fail(cause)).ok();
             let connection = connection.map(|established| attempts.succeed(established));
             // Fails only if the node was dropped.
-            let _ = tell.send(connection);
+            let _ = tell.send(connection.map(|connection| (connection, Instant::now())));
         }));
         outcome
             .await
