@@ -29,6 +29,8 @@ struct Streak {
     last: Option<(Status, Instant)>,
     /// Whether the last one failed because a newer process has this one's id.
     is_displaced: bool,
+    /// Whether the back-off was already skipped during this streak.
+    was_hurried: bool,
 }
 
 impl Failures {
@@ -63,13 +65,23 @@ impl Failures {
         }
     }
 
-    /// Allows the next attempt now, unless a newer process has this one's id.
+    /// Shortens the back-off, unless a newer process has this one's id.
+    ///
+    /// Only the first call in a streak skips it entirely. An attempt that reaches the wrong member makes that member retry
+    /// too, so members with stale addresses would otherwise trigger each other without pause.
     pub(super) fn hurry(&self) {
-        let mut streak = self.streak.lock();
+        let streak = &mut *self.streak.lock();
         if !streak.is_displaced
             && let Some((_, until)) = &mut streak.last
         {
-            *until = Instant::now();
+            let delay = if streak.was_hurried {
+                self.backoff.initial()
+            } else {
+                Duration::ZERO
+            };
+            let now = Instant::now();
+            *until = now + delay.min(*until - now);
+            streak.was_hurried = true;
         }
     }
 
@@ -167,6 +179,18 @@ mod tests {
             status: Status::unavailable("refused"),
             lesson,
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn back_off_is_skipped_once_per_streak() {
+        let failures = Failures::new(Backoff::default());
+        for is_skipped in [true, false, false] {
+            failures.learn(&ending(Lesson::Fails));
+            failures.hurry();
+            assert_eq!(failures.check().is_ok(), is_skipped);
+        }
+        tokio::time::advance(Backoff::default().initial()).await;
+        assert!(failures.check().is_ok());
     }
 
     #[tokio::test(start_paused = true)]

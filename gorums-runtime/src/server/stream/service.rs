@@ -213,8 +213,6 @@ impl NodeStreams {
         let headers = response.headers_mut();
         let grpc = HeaderValue::from_static("application/grpc");
         headers.insert(http::header::CONTENT_TYPE, grpc);
-        self.terms.members.introduce(headers);
-        self.terms.instance.add_to(headers);
         if opening.extended {
             headers.insert(EXTENSIONS, HeaderValue::from_static("1"));
         }
@@ -278,18 +276,19 @@ impl tower::Service<http::Request<Body>> for NodeStreams {
                 "there is no method {path} here"
             ))),
         };
+        let refused = refused.filter(|_| opened.is_err());
+        let mut response = opened.unwrap_or_else(Status::into_http);
+        // A refusal identifies the server too, so that a client with a stale address drops the connection.
+        self.terms.members.introduce(response.headers_mut());
+        self.terms.instance.add_to(response.headers_mut());
         let stop = self.stop.clone();
         async move {
-            let refusal = match opened {
-                Ok(response) => return Ok(response),
-                Err(status) => status.into_http(),
-            };
             if let Some(told) = refused.map(|refused| refused.note())
                 && told > Instant::now()
             {
                 let _ = timeout_at(told, stop.cancelled()).await;
             }
-            Ok(refusal)
+            Ok(response)
         }
         .boxed()
     }
