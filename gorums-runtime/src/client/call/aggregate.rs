@@ -11,13 +11,13 @@ use super::error::QuorumCallError;
 use super::quorum::{QuorumCall, QuorumCallHandle};
 use super::replies::Replies;
 use super::responses::Responses;
-use super::stub::{Caller, Unsent};
+use super::stub::{CallArgs, Caller};
 use crate::client::options::option_methods;
 use crate::rpc::{Idempotent, Method, MethodDescriptor, NodeId};
 use crate::util::debug_fields;
 
-/// A call to all nodes that has not started, without a quorum spec. Choose how to aggregate the replies, then await the
-/// result.
+/// A call to all nodes that needs no quorum spec. Choose how to aggregate the replies, then await
+/// the result.
 ///
 /// ```no_run
 /// # use gorums_runtime::errors::QuorumCallError;
@@ -38,52 +38,59 @@ use crate::util::debug_fields;
 /// # Ok(())
 /// # }
 /// ```
-#[must_use = "a call does nothing until it is told how to aggregate its replies"]
-pub struct AggregateCall<M: Method>(pub(super) Unsent<M::Request>);
+#[must_use = "a call does nothing until you choose how to aggregate its replies"]
+pub struct AggregateCall<M: Method>(pub(super) CallArgs<M::Request>);
 
 impl<M: Method> AggregateCall<M> {
-    /// A call of `request` on every node of `caller`. For generated code.
+    /// Creates a call to every node of `caller`. Used by generated code.
+    #[doc(hidden)]
     pub fn new<Q>(caller: &Caller<Q>, request: M::Request) -> Self {
-        Self(Unsent::new(caller, request))
+        Self(CallArgs::new(caller, request))
     }
 
-    /// A call that sends each node what `per_node` makes of `request` for it, or nothing. For generated code.
+    /// Creates a call with a separate request for each node. Used by generated code.
+    #[doc(hidden)]
     pub fn per_node<Q>(
         caller: &Caller<Q>,
         request: M::Request,
         per_node: impl FnMut(&M::Request, NodeId) -> Option<M::Request> + Send + 'static,
     ) -> Self {
-        Self(Unsent::new(caller, request).per_node(per_node))
+        Self(CallArgs::new(caller, request).per_node(per_node))
     }
 
     option_methods!(decided 0.options);
 
-    /// The reply that arrives first.
+    /// Waits for the first successful reply.
     pub fn first(self) -> QuorumCall<Aggregated<M>, FirstReply> {
         self.decided_by(FirstReply)
     }
 
-    /// The replies of more than half of the configuration's nodes, skipped ones included, so that any two majorities
-    /// have a node in common. A node that streams its replies counts once; all its replies so far are returned.
+    /// Waits for replies from more than half of the configuration's nodes.
+    ///
+    /// Skipped nodes count towards the total, so that any two majorities intersect. A streaming
+    /// node counts once, and all its replies so far are returned.
     pub fn majority(self) -> QuorumCall<Aggregated<M>, Threshold> {
         let majority = self.0.configuration.size() / 2 + 1;
         self.threshold(majority)
     }
 
-    /// The replies of all nodes that are not skipped.
+    /// Waits for replies from all nodes that are not skipped.
     pub fn all(self) -> QuorumCall<Aggregated<M>, AllReplies> {
         self.decided_by(AllReplies)
     }
 
-    /// The replies of the first `nodes` nodes that reply. 0 counts as 1. A node that streams its replies counts once;
-    /// all its replies so far are returned.
+    /// Waits for replies from `nodes` nodes. A threshold of 0 is treated as 1.
+    ///
+    /// A streaming node counts once, and all its replies so far are returned.
     pub fn threshold(self, nodes: usize) -> QuorumCall<Aggregated<M>, Threshold> {
         self.decided_by(Threshold::of(nodes))
     }
 
-    /// The replies of a quorum of `system`. The call ends as
-    /// [`Incomplete`](crate::errors::QuorumCallErrorKind::Incomplete) once the nodes that have failed leave no quorum. A
-    /// node that streams its replies counts once; all its replies so far are returned.
+    /// Waits for replies from a quorum of `system`.
+    ///
+    /// The call fails with [`Incomplete`](crate::errors::QuorumCallErrorKind::Incomplete) as soon
+    /// as failures make a quorum impossible. A streaming node counts once, and all its replies so
+    /// far are returned.
     ///
     /// ```no_run
     /// # use gorums_runtime::errors::QuorumCallError;
@@ -101,15 +108,15 @@ impl<M: Method> AggregateCall<M> {
         self.decided_by(QuorumOf(system.clone()))
     }
 
-    /// The replies that `aggregation` selects.
+    /// Waits for the replies that `aggregation` requires.
     ///
     /// # Errors
     ///
-    /// When there will not be as many replies, or the deadline passes: see [`QuorumCall`].
+    /// Fails if too few nodes reply or the deadline passes. See [`QuorumCall`].
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future before it has ended withdraws the call.
+    /// Dropping the future cancels the call.
     pub async fn replies(
         self,
         aggregation: Aggregation,
@@ -122,8 +129,9 @@ impl<M: Method> AggregateCall<M> {
         }
     }
 
-    /// The result of `decide`, which is called after each successful reply with all replies so far, until it returns
-    /// `Some`.
+    /// Uses `decide` as the quorum function.
+    ///
+    /// It is called with all replies so far after each successful reply, until it returns `Some`.
     pub fn quorum<T, F>(self, decide: F) -> QuorumCall<Aggregated<M>, Decision<F>>
     where
         T: Send + 'static,
@@ -132,14 +140,17 @@ impl<M: Method> AggregateCall<M> {
         self.decided_by(Decision(decide))
     }
 
-    /// Starts the call and publishes each reply as a value. Its level is the number of nodes that have replied so far.
-    /// The reply of the `nodes`-th node is the last (0 counts as 1). A node that streams its replies counts once.
+    /// Starts the call and publishes each reply, with the number of nodes that have replied as its
+    /// level.
+    ///
+    /// The call finishes when `nodes` nodes have replied (0 is treated as 1). A streaming node
+    /// counts once.
     pub fn correctable(self, nodes: usize) -> Correctable<M::Reply> {
         let threshold = Arc::new(Threshold::of(nodes));
         CorrectableCall::<Aggregated<M>, Threshold>::of(self.0, threshold).start()
     }
 
-    /// The replies and errors as they arrive.
+    /// Returns a stream of each node's reply or error.
     pub fn responses(self) -> Responses<M> {
         Responses::new(self)
     }
@@ -149,7 +160,7 @@ impl<M: Method> AggregateCall<M> {
         Aggregated<M>: Decide<A, Request = M::Request>,
     {
         QuorumCall {
-            unsent: self.0,
+            args: self.0,
             spec: Arc::new(aggregation),
         }
     }
@@ -161,23 +172,22 @@ debug_fields!([M: Method] AggregateCall<M>, |it| {
     options: it.0.options,
 });
 
-/// Which replies a call waits for, as a value. [`AggregateCall::replies`] takes it.
+/// The replies that [`AggregateCall::replies`] waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Aggregation {
-    /// The reply that arrives first.
+    /// The first successful reply.
     First,
-    /// All replies up to the moment when more than half of the configuration's nodes, skipped ones included, have
-    /// replied.
+    /// Replies from more than half of the configuration's nodes. Skipped nodes count towards the
+    /// total.
     Majority,
     /// The replies of all nodes that are not skipped.
     All,
-    /// All replies up to the moment when this many nodes have replied. 0 counts as 1. A node that streams its replies
-    /// counts once.
+    /// Replies from this many nodes (0 is treated as 1). A streaming node counts once.
     Threshold(usize),
 }
 
-/// The method `M`, called with an aggregation in place of a quorum spec.
+/// The method `M`, decided by an aggregation instead of a quorum spec.
 pub struct Aggregated<M>(PhantomData<fn() -> M>);
 
 debug_fields!([M] Aggregated<M>, |_| {});
@@ -191,7 +201,7 @@ impl<M: Method> Method for Aggregated<M> {
 
 impl<M: Idempotent> Idempotent for Aggregated<M> {}
 
-/// Takes the reply that arrives first.
+/// The aggregation of [`AggregateCall::first`].
 #[derive(Clone, Copy, Debug)]
 pub struct FirstReply;
 
@@ -203,7 +213,7 @@ impl<M: Method> Decide<FirstReply> for Aggregated<M> {
     }
 }
 
-/// Takes a number of replies.
+/// The aggregation of [`AggregateCall::threshold`] and [`AggregateCall::majority`].
 #[derive(Clone, Copy, Debug)]
 pub struct Threshold(usize);
 
@@ -219,7 +229,7 @@ impl<M: Method> Decide<Threshold> for Aggregated<M> {
     fn decide(tally: Tally<'_, Self, Threshold>) -> Option<Replies<M::Reply>> {
         let replies = tally.replies;
         replies
-            .are_of(tally.spec.0)
+            .reaches_threshold(tally.spec.0)
             .then(|| std::mem::take(replies))
     }
 
@@ -247,7 +257,7 @@ impl<M: Method> Correct<Threshold> for Aggregated<M> {
     }
 }
 
-/// Takes the replies of all nodes that are not skipped.
+/// The aggregation of [`AggregateCall::all`].
 #[derive(Clone, Copy, Debug)]
 pub struct AllReplies;
 
@@ -257,7 +267,9 @@ impl<M: Method> Decide<AllReplies> for Aggregated<M> {
     fn decide(tally: Tally<'_, Self, AllReplies>) -> Option<Replies<M::Reply>> {
         let replies = tally.replies;
         let asked = replies.asked();
-        replies.are_of(asked).then(|| std::mem::take(replies))
+        replies
+            .reaches_threshold(asked)
+            .then(|| std::mem::take(replies))
     }
 
     fn reachable(_: &AllReplies, replies: &Replies<M::Reply>, rest: &Outstanding<'_>) -> bool {
@@ -265,7 +277,7 @@ impl<M: Method> Decide<AllReplies> for Aggregated<M> {
     }
 }
 
-/// Takes the replies of a quorum.
+/// The aggregation of [`AggregateCall::quorum_of`].
 #[derive(Clone, Debug)]
 pub struct QuorumOf<S>(pub(super) S);
 
@@ -296,7 +308,7 @@ where
     }
 }
 
-/// Takes the result of the caller's own function of the replies.
+/// The aggregation of [`AggregateCall::quorum`].
 #[derive(Clone)]
 pub struct Decision<F>(pub(super) F);
 
@@ -315,17 +327,19 @@ where
     }
 }
 
-/// An [`AggregateCall`] that is sent as soon as its caller chooses an aggregation.
-#[must_use = "a call does nothing until it is told how to aggregate its replies"]
+/// An [`AggregateCall`] that starts as soon as you choose an aggregation.
+#[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct AsyncCall<M: Method>(AggregateCall<M>);
 
 impl<M: Method> AsyncCall<M> {
-    /// A call of `request` on every node of `caller`. For generated code.
+    /// Creates a call to every node of `caller`. Used by generated code.
+    #[doc(hidden)]
     pub fn new<Q>(caller: &Caller<Q>, request: M::Request) -> Self {
         Self(AggregateCall::new(caller, request))
     }
 
-    /// A call that sends each node what `per_node` makes of `request` for it, or nothing. For generated code.
+    /// Creates a call with a separate request for each node. Used by generated code.
+    #[doc(hidden)]
     pub fn per_node<Q>(
         caller: &Caller<Q>,
         request: M::Request,
@@ -336,28 +350,27 @@ impl<M: Method> AsyncCall<M> {
 
     option_methods!(decided 0.0.options);
 
-    /// Sends the call; the result is the reply that arrives first.
+    /// Starts a call that waits for the first successful reply.
     pub fn first(self) -> QuorumCallHandle<M::Reply> {
         self.0.first().start()
     }
 
-    /// Sends the call; the result is the replies of a majority. See [`AggregateCall::majority`].
+    /// Starts a call that waits for a majority. See [`AggregateCall::majority`].
     pub fn majority(self) -> QuorumCallHandle<Replies<M::Reply>> {
         self.0.majority().start()
     }
 
-    /// Sends the call; the result is the replies of all nodes. See [`AggregateCall::all`].
+    /// Starts a call that waits for all nodes. See [`AggregateCall::all`].
     pub fn all(self) -> QuorumCallHandle<Replies<M::Reply>> {
         self.0.all().start()
     }
 
-    /// Sends the call; the result is the replies of the first `nodes` nodes that reply. See
-    /// [`AggregateCall::threshold`].
+    /// Starts a call that waits for `nodes` nodes. See [`AggregateCall::threshold`].
     pub fn threshold(self, nodes: usize) -> QuorumCallHandle<Replies<M::Reply>> {
         self.0.threshold(nodes).start()
     }
 
-    /// Sends the call; the result is the replies of a quorum of `system`. See [`AggregateCall::quorum_of`].
+    /// Starts a call that waits for a quorum of `system`. See [`AggregateCall::quorum_of`].
     pub fn quorum_of<S>(self, system: &S) -> QuorumCallHandle<Replies<M::Reply>>
     where
         S: QuorumSystem<Node = NodeId> + Clone + Send + Sync + 'static,
@@ -365,7 +378,7 @@ impl<M: Method> AsyncCall<M> {
         self.0.quorum_of(system).start()
     }
 
-    /// Sends the call; the result is the replies that `aggregation` selects.
+    /// Starts a call that waits for the replies that `aggregation` requires.
     pub fn replies(self, aggregation: Aggregation) -> QuorumCallHandle<Replies<M::Reply>> {
         match aggregation {
             Aggregation::First => self.threshold(1),
@@ -375,7 +388,7 @@ impl<M: Method> AsyncCall<M> {
         }
     }
 
-    /// Sends the call; the result is that of `decide`. See [`AggregateCall::quorum`].
+    /// Starts a call with `decide` as its quorum function. See [`AggregateCall::quorum`].
     pub fn quorum<T, F>(self, decide: F) -> QuorumCallHandle<T>
     where
         T: Send + 'static,

@@ -9,43 +9,43 @@ use tokio::sync::watch;
 use super::decide::{Decide, Tally};
 use super::error::{QuorumCallError, QuorumCallErrorKind};
 use super::quorum::QuorumCall;
-use super::stub::{Caller, Unsent};
+use super::stub::{CallArgs, Caller};
 use super::task::CallTask;
 use crate::rpc::{Method, MethodDescriptor, NodeId};
 use crate::util::{debug_fields, guarded};
 
-/// A call in flight whose result gets better as replies arrive.
+/// A running call whose result improves as replies arrive.
 ///
-/// After each reply, the quorum function may return a value and its level, until it returns the last one. There is no
-/// level before the first value. The level never falls: a value is published only if its level is above the one before,
-/// or if it is the last.
+/// After each reply, the quorum function may return a value and its consistency level, until it
+/// returns a final value. The level never decreases: a value is published only if it raises the
+/// level or is final.
 ///
-/// The latest value, and the error if the call ended without a last one, stay readable after the call has ended.
+/// The latest value and any error remain available after the call has finished.
 ///
 /// # Cancel safety
 ///
-/// Every method may be left and called again. Dropping a correctable before its call has ended withdraws the call
-/// from every node, unless [`detach`](Self::detach) is used.
-#[must_use = "dropping a correctable withdraws its call; `detach` lets it go on"]
+/// All methods are cancel safe. Dropping an unfinished correctable cancels its call on every node;
+/// use [`detach`](Self::detach) to keep it running.
+#[must_use = "dropping a correctable cancels its call; use `detach` to keep it running"]
 pub struct Correctable<T> {
     method: &'static str,
     progress: watch::Receiver<Progress<T>>,
     task: CallTask<()>,
 }
 
-/// A value and its level. Watchers share the value.
+/// A shared value and its level.
 type Leveled<T> = (Arc<T>, i32);
 
-/// The progress of a call.
+/// The state that a call publishes to its [`Correctable`].
 pub(crate) struct Progress<T> {
     latest: Option<Leveled<T>>,
-    /// How many values there have been.
+    /// The number of values published so far.
     version: u64,
     pub(crate) end: Option<Result<Leveled<T>, QuorumCallError>>,
 }
 
 impl<T> Correctable<T> {
-    /// A correctable that has no call of its own.
+    /// Creates a correctable that follows `progress` without running a call, for mocks.
     pub(crate) fn watching(method: &'static str, progress: watch::Receiver<Progress<T>>) -> Self {
         Self {
             method,
@@ -54,19 +54,19 @@ impl<T> Correctable<T> {
         }
     }
 
-    /// The latest value and its level, if there is one yet.
+    /// Returns the latest value and its level, if any.
     pub fn latest(&self) -> Option<(Arc<T>, i32)> {
         self.progress.borrow().latest.clone()
     }
 
-    /// The level of the latest value; `None` before the first.
+    /// Returns the level of the latest value, if any.
     pub fn level(&self) -> Option<i32> {
         self.progress.borrow().level()
     }
 
-    /// Why the call ended without a last value. `None` while it goes on, and if it ended with one.
+    /// Returns the error if the call has failed.
     pub fn error(&self) -> Option<QuorumCallError> {
-        // Checked first: the task publishes the end of the call before it ends itself.
+        // Check this first, because the task publishes its result before it exits.
         let is_abandoned = self.is_abandoned();
         match &self.progress.borrow().end {
             Some(Err(error)) => Some(error.clone()),
@@ -75,39 +75,41 @@ impl<T> Correctable<T> {
         }
     }
 
-    /// Whether the call has ended.
+    /// Returns whether the call has finished.
     pub fn is_done(&self) -> bool {
         self.is_abandoned() || self.progress.borrow().end.is_some()
     }
 
-    /// Waits until the level is at `level` or above, or the call has ended. True if the level was reached.
+    /// Waits until the level is at least `level`. Returns `false` if the call finishes below it.
     pub async fn reached(&self, level: i32) -> bool {
         let mut progress = self.progress.clone();
         let enough = |progress: &Progress<T>| progress.has(level) || progress.end.is_some();
         match self.task.waiter().wait(progress.wait_for(enough)).await {
             Ok(progress) => progress.has(level),
-            // The manager's runtime has ended.
+            // The manager's runtime has shut down.
             Err(_) => self.progress.borrow().has(level),
         }
     }
 
-    /// Waits until the call has ended, and returns its last value and level.
+    /// Waits for the call to finish and returns its final value and level.
     ///
     /// # Errors
     ///
-    /// If the call ended before the quorum function returned a last value, for example because the manager was closed
-    /// or its runtime ended. An earlier value is still available from [`latest`](Self::latest).
+    /// Fails if the call ends without a final value, for example because the manager was closed or
+    /// its runtime shut down. Any earlier value is still available from [`latest`](Self::latest).
     pub async fn done(&self) -> Result<(Arc<T>, i32), QuorumCallError> {
         let mut progress = self.progress.clone();
         let ended = progress.wait_for(|progress| progress.end.is_some());
         let ended = self.task.waiter().wait(ended).await;
         let end = ended.ok().and_then(|progress| progress.end.clone());
-        // If there is no end, the manager's runtime has ended.
+        // A missing result means that the manager's runtime has shut down.
         end.unwrap_or_else(|| Err(self.closed()))
     }
 
-    /// The values and their levels, from the latest one on, until the call has ended. A slow reader may miss
-    /// intermediate values, but never the latest.
+    /// Returns a stream of values and levels that starts at the latest value and ends with the
+    /// call.
+    ///
+    /// A slow reader may miss intermediate values, but never the latest.
     pub fn updates(&self) -> impl Stream<Item = (Arc<T>, i32)> + Send + 'static
     where
         T: Send + Sync + 'static,
@@ -125,7 +127,7 @@ impl<T> Correctable<T> {
         })
     }
 
-    /// Whether there will be no more values although the call has not ended: its task is gone.
+    /// Returns whether the call's task was dropped before it published a result.
     fn is_abandoned(&self) -> bool {
         self.progress.has_changed().is_err() && self.progress.borrow().end.is_none()
     }
@@ -135,8 +137,10 @@ impl<T> Correctable<T> {
         QuorumCallError::new(self.method, closed, 0, Vec::new())
     }
 
-    /// Lets the call go on in the background. The call keeps its nodes connected until it ends, so give it a timeout:
-    /// otherwise nodes that never answer make it last for ever.
+    /// Lets the call continue in the background.
+    ///
+    /// Give the call a timeout. Otherwise, an unresponsive node keeps the call and its connections
+    /// alive forever.
     pub fn detach(mut self) {
         self.task.detach();
     }
@@ -151,7 +155,7 @@ impl<T> Progress<T> {
         }
     }
 
-    /// Publishes `value` if its level is above the one before, or if it is the last.
+    /// Publishes `value` if it raises the level or is final.
     pub(crate) fn publish(&mut self, value: T, level: i32, last: bool) -> Leveled<T> {
         let highest = self.level().map_or(level, |before| before.max(level));
         let leveled = (Arc::new(value), highest);
@@ -173,7 +177,7 @@ impl<T> Progress<T> {
 
 impl<T> Drop for Correctable<T> {
     fn drop(&mut self) {
-        self.task.withdraw();
+        self.task.cancel();
     }
 }
 
@@ -189,35 +193,37 @@ pub struct CorrectableCall<M: Correct<Q>, Q: Send + Sync + 'static>(
 );
 
 impl<M: Correct<Q>, Q: Send + Sync + 'static> CorrectableCall<M, Q> {
-    /// A call of `request` on every node of `caller`, decided by its spec. For generated code.
+    /// Creates a call to every node of `caller`. Used by generated code.
+    #[doc(hidden)]
     pub fn new(caller: &Caller<Q>, request: M::Request) -> Self {
-        Self::of(Unsent::new(caller, request), caller.shared_spec())
+        Self::of(CallArgs::new(caller, request), caller.shared_spec())
     }
 
-    /// A call that sends each node what `per_node` makes of `request` for it, or nothing. For generated code.
+    /// Creates a call with a separate request for each node. Used by generated code.
+    #[doc(hidden)]
     pub fn per_node(
         caller: &Caller<Q>,
         request: M::Request,
         per_node: impl FnMut(&M::Request, NodeId) -> Option<M::Request> + Send + 'static,
     ) -> Self {
-        let unsent = Unsent::new(caller, request).per_node(per_node);
-        Self::of(unsent, caller.shared_spec())
+        let args = CallArgs::new(caller, request).per_node(per_node);
+        Self::of(args, caller.shared_spec())
     }
 
-    /// A call that `spec` decides.
-    pub(crate) fn of(unsent: Unsent<M::Request>, spec: Arc<Q>) -> Self {
+    /// Creates a call that is decided by `spec`.
+    pub(crate) fn of(args: CallArgs<M::Request>, spec: Arc<Q>) -> Self {
         let progress = watch::Sender::new(Progress::start());
         let spec = Arc::new(Publisher { spec, progress });
-        Self(QuorumCall { unsent, spec })
+        Self(QuorumCall { args, spec })
     }
 
-    /// Starts the call. The request has been sent when this returns.
+    /// Starts the call immediately.
     pub fn start(self) -> Correctable<M::Output> {
         let Self(call) = self;
         let method = M::DESCRIPTOR.full_name();
         let progress = call.spec.progress.clone();
-        let watched = progress.subscribe();
-        let runtime = call.unsent.configuration.tasks().runtime().clone();
+        let receiver = progress.subscribe();
+        let runtime = call.args.configuration.tasks().runtime().clone();
         let publish = async move {
             let end = guarded(call.into_future()).await;
             let end = end.unwrap_or_else(|panicked| {
@@ -227,7 +233,7 @@ impl<M: Correct<Q>, Q: Send + Sync + 'static> CorrectableCall<M, Q> {
         };
         Correctable {
             method,
-            progress: watched,
+            progress: receiver,
             task: CallTask::start(publish.boxed(), &runtime),
         }
     }
@@ -235,7 +241,7 @@ impl<M: Correct<Q>, Q: Send + Sync + 'static> CorrectableCall<M, Q> {
 
 debug_fields!([M: Correct<Q>, Q: Send + Sync + 'static] CorrectableCall<M, Q>, |it| (it.0));
 
-/// The method `M` as a quorum call that publishes values until the last.
+/// An adapter that runs the correctable method `M` as a quorum call.
 struct Corrected<M>(PhantomData<fn() -> M>);
 
 impl<M: Method> Method for Corrected<M> {
@@ -245,7 +251,7 @@ impl<M: Method> Method for Corrected<M> {
     const DESCRIPTOR: MethodDescriptor = M::DESCRIPTOR;
 }
 
-/// A quorum spec whose values are published.
+/// A quorum spec wrapper that publishes each intermediate value.
 struct Publisher<Q, T> {
     spec: Arc<Q>,
     progress: watch::Sender<Progress<T>>,
@@ -266,18 +272,18 @@ impl<M: Correct<Q>, Q> Decide<Publisher<Q, M::Output>> for Corrected<M> {
     }
 }
 
-/// How correctable calls of a method are decided by a quorum spec `Q`. Implemented by generated code, which forwards
-/// to the quorum function that the user wrote.
+/// Connects a correctable method to its quorum function in the quorum spec `Q`.
+///
+/// Generated code implements this trait by forwarding to your quorum function.
 pub trait Correct<Q>: Method {
-    /// What the quorum function returns, besides levels: the reply type, or the method's `custom_return_type`.
+    /// The type of the published values: the reply type, or the method's `custom_return_type`.
     type Output: Send + Sync + 'static;
 
-    /// A better result than before, or none. Called after each successful reply.
+    /// Returns an improved result, if there is one. Called after each successful reply.
     fn correct(tally: Tally<'_, Self, Q>) -> Option<Correction<Self::Output>>;
 }
 
-/// What the quorum function of a correctable returns for the replies so far: a value, its level, and whether it is the
-/// last.
+/// A preliminary or final value of a correctable call, with its level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Correction<T> {
     pub(crate) value: T,
@@ -286,7 +292,7 @@ pub struct Correction<T> {
 }
 
 impl<T> Correction<T> {
-    /// A value that a better one may follow.
+    /// Creates a value that a later one may replace.
     pub fn preliminary(value: T, level: i32) -> Self {
         Self {
             value,
@@ -295,7 +301,7 @@ impl<T> Correction<T> {
         }
     }
 
-    /// The value with which the call ends.
+    /// Creates the final value, which ends the call.
     pub fn last(value: T, level: i32) -> Self {
         Self {
             value,

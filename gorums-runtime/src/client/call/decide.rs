@@ -4,30 +4,32 @@ use super::replies::Replies;
 use crate::rpc::{Method, NodeId};
 use crate::util::debug_fields;
 
-/// How quorum calls of a method are decided by a quorum spec `Q`. Implemented by generated code, which forwards
-/// to the quorum function that the user wrote.
+/// Connects a method to its quorum function in the quorum spec `Q`.
+///
+/// Generated code implements this trait by forwarding to your quorum function.
 pub trait Decide<Q>: Method {
-    /// What the quorum function returns: the reply type, or the method's `custom_return_type`.
+    /// The result of the quorum function: the reply type, or the method's `custom_return_type`.
     type Output: Send + 'static;
 
-    /// The result of the call, or `None` if the replies do not suffice yet. Called after each successful reply.
+    /// Returns the result of the call, or `None` if more replies are needed. Called after each
+    /// successful reply.
     fn decide(tally: Tally<'_, Self, Q>) -> Option<Self::Output>;
 
-    /// Whether the call can still be decided, given its `replies` so far and the nodes that have not replied. If not, the
-    /// call ends without waiting for them.
+    /// Returns whether the outstanding nodes can still decide the call. If not, the call fails
+    /// without waiting for them.
     fn reachable(_spec: &Q, _replies: &Replies<Self::Reply>, _rest: &Outstanding<'_>) -> bool {
         true
     }
 }
 
-/// The argument of a quorum function: its spec, the request, and the replies so far.
+/// The inputs of a quorum function.
 #[non_exhaustive]
 pub struct Tally<'a, M: Method, Q> {
-    /// The quorum spec that decides.
+    /// The quorum spec.
     pub spec: &'a Q,
     /// The request of the call.
     pub request: &'a M::Request,
-    /// The replies so far, in order of arrival. The function may take them out.
+    /// The replies so far, in arrival order. The function may remove them.
     pub replies: &'a mut Replies<M::Reply>,
 }
 
@@ -62,23 +64,24 @@ impl<'a> Outstanding<'a> {
         Self { nodes, lost }
     }
 
-    /// How many nodes may still reply. If nodes stream their replies, some of these may have replied already.
+    /// Returns the number of nodes that may still reply. For a streaming method, this includes
+    /// nodes that have already sent replies.
     pub fn nodes(&self) -> usize {
         self.nodes
     }
 
-    /// The nodes that will send no reply any more: they have failed or are skipped, or their stream of replies has
-    /// ended. The last ones may have replied.
+    /// Returns the nodes that will send no more replies, because they failed, were skipped or ended
+    /// their reply stream. Streaming nodes may have replied earlier.
     pub fn lost(&self) -> &'a [NodeId] {
         self.lost
     }
 }
 
-/// The result of a quorum call, with the nodes that it came from.
+/// The result of a quorum call, together with the nodes that replied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Decided<T> {
-    /// What the quorum function returned.
+    /// The value that the quorum function returned.
     pub value: T,
     /// The nodes whose replies the quorum function saw, in order of arrival.
     pub node_ids: Vec<NodeId>,

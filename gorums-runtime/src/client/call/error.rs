@@ -12,7 +12,7 @@ use crate::client::node_state::{Listed, NodeError};
 use crate::rpc::{CallOutcome, NodeId};
 use crate::util::{Panicked, debug_is_text};
 
-/// Why a quorum call was not decided.
+/// The error of a quorum call that ended without a decision.
 #[derive(Clone)]
 pub struct QuorumCallError(Box<ErrorDetails>);
 
@@ -22,9 +22,9 @@ struct ErrorDetails {
     cause: Undecided,
     replies: usize,
     replied: Vec<NodeId>,
-    /// The [`Replies`], of whatever type the method has.
+    /// The type-erased [`Replies`].
     held: Option<Arc<dyn Any + Send + Sync>>,
-    /// Why these were no quorum, if that is known.
+    /// The quorum requirement that the replies did not meet, if known.
     shortage: Option<Shortage>,
     errors: Vec<NodeError>,
     unanswered: Vec<NodeId>,
@@ -32,35 +32,36 @@ struct ErrorDetails {
     contacted: Option<usize>,
 }
 
-/// How a quorum call ended without a decision.
+/// The reason that a quorum call failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum QuorumCallErrorKind {
-    /// Every node has answered, failed or been skipped, and the quorum function has not decided.
+    /// The replies did not decide the call, and the remaining nodes cannot change that.
     Incomplete,
     /// The call's deadline passed.
     DeadlineExceeded,
     /// The manager of the configuration was closed.
     Closed,
-    /// A handler made the call, and the caller of the call that the handler serves gave up.
+    /// The call was made by a handler whose own call was cancelled.
     Cancelled,
-    /// The quorum function, or the function that makes each node's request, panicked; see
+    /// The quorum function or the per-node function panicked. See
     /// [`panic_message`](QuorumCallError::panic_message).
     Panicked,
-    /// The call was to be [thrifty](crate::Thrifty), and its method is not declared idempotent. It was not sent.
+    /// The call was not sent, because it is [thrifty](crate::Thrifty) and its method is not
+    /// declared idempotent.
     NotIdempotent,
 }
 
 debug_is_text!(QuorumCallError);
 
-/// Why a quorum call ends without a decision: its error's kind, and the panic if there was one.
+/// The cause of a failed quorum call: the error kind and, if applicable, the panic.
 #[derive(Clone, Debug)]
 pub(crate) struct Undecided {
     pub(super) kind: QuorumCallErrorKind,
     panicked: Option<Panicked>,
 }
 
-/// For errors that mocks return, too. A panic has no message then.
+/// Mocks may pass `Panicked`, which yields a panic without a message.
 impl From<QuorumCallErrorKind> for Undecided {
     fn from(kind: QuorumCallErrorKind) -> Self {
         let panicked = kind == QuorumCallErrorKind::Panicked;
@@ -115,8 +116,7 @@ impl QuorumCallError {
         self
     }
 
-    /// Adds what the nodes answered: those that `replied`, with the `replies` that are left, and those that are
-    /// `unanswered`.
+    /// Records which nodes answered, and the replies that the quorum function did not take.
     pub(crate) fn with_answers<T: Send + Sync + 'static>(
         mut self,
         replied: Vec<NodeId>,
@@ -130,29 +130,29 @@ impl QuorumCallError {
         self
     }
 
-    /// How the call ended.
+    /// Returns the reason that the call failed.
     pub fn kind(&self) -> QuorumCallErrorKind {
         self.0.cause.kind
     }
 
-    /// The message of the panic that ended the call, if one did.
+    /// Returns the panic message if a panic ended the call.
     pub fn panic_message(&self) -> Option<&str> {
         let panicked = self.0.cause.panicked.as_ref();
         panicked.map(|panicked| &*panicked.0)
     }
 
-    /// How many replies the quorum function saw.
+    /// Returns the number of replies that the quorum function saw.
     pub fn replies(&self) -> usize {
         self.0.replies
     }
 
-    /// The nodes that replied, in order of arrival.
+    /// Returns the nodes that replied, in arrival order.
     pub fn replied(&self) -> &[NodeId] {
         &self.0.replied
     }
 
-    /// The replies themselves, if `T` is the type of the method's replies. Those that the quorum function has taken out are
-    /// missing.
+    /// Returns the replies that the quorum function did not take, if `T` is the method's reply
+    /// type.
     ///
     /// ```no_run
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -171,18 +171,19 @@ impl QuorumCallError {
         self.0.held.as_ref()?.downcast_ref()
     }
 
-    /// The nodes that had neither replied nor failed when the call ended.
+    /// Returns the nodes that had neither replied nor failed when the call ended.
     pub fn unanswered(&self) -> &[NodeId] {
         &self.0.unanswered
     }
 
-    /// The nodes on which the call failed, and why, in order of arrival. When the deadline passed, the nodes that
-    /// had not answered are among them.
+    /// Returns the errors of individual nodes, in arrival order. If the deadline passed, this
+    /// includes the nodes that had not answered.
     pub fn errors(&self) -> &[NodeError] {
         &self.0.errors
     }
 
-    /// Whether some node may have handled the request, or still does; see [`NodeError::may_be_handled`].
+    /// Returns whether any node may have handled the request, or may still do so. See
+    /// [`NodeError::may_be_handled`].
     pub fn may_be_handled(&self) -> bool {
         let ErrorDetails {
             replies,
@@ -198,8 +199,9 @@ impl QuorumCallError {
     }
 }
 
-/// `register.Register/Read: incomplete call (replies: 1, errors: 1): node 1 (127.0.0.1:8080): Unavailable: ...;
-/// no answer from node 2; node 3 replied, but 2 nodes have to`
+/// Formats the error like `register.Register/Read: incomplete call (replies: 1, errors: 1): node 1
+/// (127.0.0.1:8080): Unavailable: ...; no answer from node 2; got 1 of 2 required replies (from
+/// node 3)`.
 impl fmt::Display for QuorumCallError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ErrorDetails {
@@ -222,27 +224,34 @@ impl fmt::Display for QuorumCallError {
             write!(f, "{separator} {}", Listed(errors))?;
             separator = ';';
         }
-        // At the deadline, each of them has an error that says more.
+        // After a timeout, the unanswered nodes already appear among the errors.
         if !unanswered.is_empty() && self.kind() != QuorumCallErrorKind::DeadlineExceeded {
-            write!(f, "{separator} no answer from {}", Named(unanswered))?;
+            write!(f, "{separator} no answer from {}", NodeList(unanswered))?;
             separator = ';';
         }
-        if replied.is_empty() || !self.kind().is_for_want_of_replies() {
+        if replied.is_empty() || !self.kind().lacks_replies() {
             return Ok(());
         }
-        write!(f, "{separator} {} replied, ", Named(replied))?;
+        let (count, senders) = (replied.len(), NodeList(replied));
+        write!(f, "{separator} ")?;
         match shortage {
-            Some(Shortage::Nodes(nodes)) => write!(f, "but {nodes} nodes have to"),
-            Some(Shortage::Quorum(nodes)) => write!(f, "which is no quorum of the {nodes} nodes"),
-            None => f.write_str("which did not decide the call"),
+            Some(Shortage::Nodes(required)) => write!(
+                f,
+                "got {count} of {required} required replies (from {senders})"
+            ),
+            Some(Shortage::Quorum(nodes)) => write!(
+                f,
+                "{senders} replied, which is not a quorum of the {nodes} nodes"
+            ),
+            None => write!(f, "{senders} replied, which did not decide the call"),
         }
     }
 }
 
-/// `node 1`, or `nodes 1, 2`.
-struct Named<'a>(&'a [NodeId]);
+/// Formats ids as `node 1` or `nodes 1, 2`.
+struct NodeList<'a>(&'a [NodeId]);
 
-impl fmt::Display for Named<'_> {
+impl fmt::Display for NodeList<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.0.len() == 1 { "node" } else { "nodes" })?;
         for (at, id) in self.0.iter().enumerate() {
@@ -253,8 +262,8 @@ impl fmt::Display for Named<'_> {
 }
 
 impl QuorumCallErrorKind {
-    /// Whether other replies would have decided the call.
-    fn is_for_want_of_replies(self) -> bool {
+    /// Returns whether more replies could have decided the call.
+    fn lacks_replies(self) -> bool {
         matches!(self, Self::Incomplete | Self::DeadlineExceeded)
     }
 }
@@ -265,7 +274,7 @@ impl fmt::Display for QuorumCallErrorKind {
             Self::Incomplete => f.write_str("incomplete call"),
             Self::DeadlineExceeded => f.write_str("deadline exceeded"),
             Self::Closed => f.write_str("the manager is closed"),
-            Self::Cancelled => f.write_str("the caller of the call that this one serves gave up"),
+            Self::Cancelled => f.write_str("parent call was cancelled"),
             Self::Panicked => f.write_str("a function of the caller panicked"),
             Self::NotIdempotent => f.write_str(
                 "a thrifty call needs a method with `option idempotency_level = NO_SIDE_EFFECTS` or `IDEMPOTENT` in its proto",
@@ -274,7 +283,6 @@ impl fmt::Display for QuorumCallErrorKind {
     }
 }
 
-/// How the call ended, for its span.
 impl From<QuorumCallErrorKind> for CallOutcome {
     fn from(kind: QuorumCallErrorKind) -> Self {
         match kind {
@@ -288,7 +296,7 @@ impl From<QuorumCallErrorKind> for CallOutcome {
     }
 }
 
-/// The nodes on which the call failed.
+/// Returns the errors of individual nodes.
 impl AsRef<[NodeError]> for QuorumCallError {
     fn as_ref(&self) -> &[NodeError] {
         self.errors()
@@ -297,7 +305,7 @@ impl AsRef<[NodeError]> for QuorumCallError {
 
 impl Error for QuorumCallError {}
 
-/// The status with which a server answers when it could not complete a quorum call of its own.
+/// Converts the error, so that a handler can propagate a failed quorum call with `?`.
 impl From<QuorumCallError> for Status {
     fn from(error: QuorumCallError) -> Self {
         let message = error.to_string();
@@ -314,13 +322,13 @@ impl From<QuorumCallError> for Status {
     }
 }
 
-/// Why a multicast did not reach all its nodes. It was sent to the others.
+/// The error of a multicast that could not be sent to some nodes. It was still sent to the others.
 #[derive(Clone)]
 pub struct MulticastError {
     method: &'static str,
     nodes: usize,
     failed: Vec<NodeError>,
-    /// Set if nothing was sent, because a function of the caller panicked.
+    /// Set if the per-node function panicked, in which case nothing was sent.
     panicked: Option<Panicked>,
 }
 
@@ -343,20 +351,22 @@ impl MulticastError {
         }
     }
 
-    /// The message of the panic, if one kept the request from being sent to any node.
+    /// Returns the panic message if the per-node function panicked.
     pub fn panic_message(&self) -> Option<&str> {
         let panicked = self.panicked.as_ref();
         panicked.map(|panicked| &*panicked.0)
     }
 
-    /// The nodes that the request could not be sent to, and why. Empty if the function that makes each node's request
-    /// panicked: then nothing was sent.
+    /// Returns an error for each node that the request could not be sent to.
+    ///
+    /// The list is empty if the per-node function panicked, in which case nothing was sent.
     pub fn errors(&self) -> &[NodeError] {
         &self.failed
     }
 }
 
-/// `log.Log/Append: not sent to 1 of 3 nodes: node 2 (127.0.0.1:8081): Unavailable: connection refused`
+/// Formats the error like `log.Log/Append: not sent to 1 of 3 nodes: node 2 (127.0.0.1:8081):
+/// Unavailable: connection refused`.
 impl fmt::Display for MulticastError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {
@@ -377,7 +387,7 @@ impl fmt::Display for MulticastError {
     }
 }
 
-/// The nodes on which the call failed.
+/// Returns the errors of individual nodes.
 impl AsRef<[NodeError]> for MulticastError {
     fn as_ref(&self) -> &[NodeError] {
         self.errors()

@@ -1,4 +1,4 @@
-//! Which nodes a thrifty call contacts.
+//! Selects the nodes that a thrifty call contacts.
 
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -12,39 +12,39 @@ use crate::client::configuration::Configuration;
 use crate::client::thrifty::{Pick, Thrifty};
 use crate::rpc::{Alarm, Deadline, NodeId};
 
-/// The nodes of a thrifty call: which of them are contacted, and what came of it.
-pub(super) struct Contacts {
+/// The state of each node in a thrifty call.
+pub(super) struct NodeSelection {
     thrifty: Thrifty,
     configuration: Configuration,
-    /// By the index of the node in the configuration.
+    /// Indexed like the nodes of the configuration.
     nodes: Vec<Contact>,
-    /// When the next contacted node is late, and the alarm for that.
+    /// The timer for the next node that becomes late.
     alarm: Option<(Instant, Alarm)>,
 }
 
-/// What is known of one node.
+/// The state of the request to one node.
 #[derive(Clone, Copy, Debug)]
 enum Contact {
     None,
     Waiting {
         since: Instant,
-        /// When it is late. `None` if it is already, or nobody cares.
+        /// The time at which the node becomes late. `None` if it is already late or hedging is off.
         late_at: Option<Instant>,
     },
     Replied,
     Lost,
 }
 
-/// What it costs to have a node in the quorum that the call waits for. Within a class, fast nodes cost less.
+/// The cost of including a node in the quorum, by state.
 mod cost {
     pub(super) const REPLIED: u64 = 0;
     pub(super) const WAITING: u64 = 1;
-    /// The latency in nanoseconds comes on top. That of 30 years does not reach the next class.
+    /// The node's latency in nanoseconds is added to this cost.
     pub(super) const NOT_CONTACTED: u64 = 2;
     pub(super) const LATE: u64 = u64::MAX;
 }
 
-impl Contacts {
+impl NodeSelection {
     pub(super) fn new(thrifty: Thrifty, configuration: Configuration) -> Self {
         Self {
             nodes: vec![Contact::None; configuration.size()],
@@ -54,12 +54,13 @@ impl Contacts {
         }
     }
 
-    /// The nodes to contact when no other may reply: a quorum at first, and then all that are left.
+    /// Returns the nodes to contact when no request is pending: first a quorum, then all others.
     pub(super) fn next(&self) -> Vec<usize> {
         let rest = self.rest();
-        let quorum = match rest.len() == self.nodes.len() {
-            true => self.first(),
-            false => Vec::new(),
+        let quorum = if rest.len() == self.nodes.len() {
+            self.first()
+        } else {
+            Vec::new()
         };
         if quorum.is_empty() { rest } else { quorum }
     }
@@ -76,7 +77,7 @@ impl Contacts {
         }
     }
 
-    /// Notes that these nodes are contacted now.
+    /// Records that requests to `nodes` were just sent.
     pub(super) fn contacted(&mut self, nodes: &[usize]) {
         let since = Instant::now();
         for &index in nodes {
@@ -86,7 +87,7 @@ impl Contacts {
         self.set_alarm();
     }
 
-    /// Notes that a node has replied.
+    /// Records a reply from `node`.
     pub(super) fn replied(&mut self, node: NodeId) {
         if let Some(index) = self.index(node)
             && let Contact::Waiting { since, .. } = self.nodes[index]
@@ -96,20 +97,21 @@ impl Contacts {
         }
     }
 
-    /// Notes that a node sends no reply any more. Returns the nodes to contact in its place.
+    /// Records that `node` will send no more replies, and returns its replacements.
     pub(super) fn lost(&mut self, node: NodeId, code: Option<Code>) -> Vec<usize> {
         if let Some(index) = self.index(node)
             && !matches!(self.nodes[index], Contact::Replied)
         {
             self.nodes[index] = Contact::Lost;
         }
-        match code.is_none_or(|code| self.thrifty.replaces_after(code)) {
-            true => self.missing(Self::latency),
-            false => Vec::new(),
+        if code.is_none_or(|code| self.thrifty.replaces_after(code)) {
+            self.missing(Self::latency)
+        } else {
+            Vec::new()
         }
     }
 
-    /// Ready when nodes are late, with those to contact in their place.
+    /// Waits until nodes are late, and returns their replacements.
     pub(super) fn poll_late(&mut self, cx: &mut Context<'_>) -> Poll<Vec<usize>> {
         let Some((_, alarm)) = &mut self.alarm else {
             return Poll::Pending;
@@ -129,8 +131,8 @@ impl Contacts {
         let mut missing = self.missing(Self::latency);
         let affordable = self.thrifty.take_tokens(missing.len());
         if affordable < missing.len() {
-            // The others are looked at again, once later calls may have brought tokens. Not at once, even if nodes are late
-            // at once.
+            // Check again after other calls have added tokens. The minimum delay avoids a busy
+            // loop.
             for index in late {
                 let again = self.late_at(index, now, Duration::from_millis(1));
                 if let Contact::Waiting { late_at, .. } = &mut self.nodes[index] {
@@ -143,21 +145,20 @@ impl Contacts {
         Poll::Ready(missing)
     }
 
-    /// When a node is late that is waited for from `since` on, for `least` at least.
+    /// Returns the time at which a node that is awaited from `since` becomes late.
     fn late_at(&self, index: usize, since: Instant, least: Duration) -> Option<Instant> {
         let delay = self.thrifty.delay(self.configuration.node_at(index).id())?;
         since.checked_add(delay.max(least))
     }
 
-    /// The nodes that are not contacted.
+    /// Returns the nodes that have not been contacted.
     pub(super) fn rest(&self) -> Vec<usize> {
         let nodes = self.nodes.iter().enumerate();
         let rest = nodes.filter(|(_, contact)| matches!(contact, Contact::None));
         rest.map(|(index, _)| index).collect()
     }
 
-    /// The nodes to contact for the cheapest quorum of those that replied, may reply, or are not contacted.
-    /// `latency` tells apart the last ones.
+    /// Returns the uncontacted nodes of the cheapest possible quorum, ranked by `latency`.
     fn missing(&self, latency: impl Fn(&Self, usize) -> u64) -> Vec<usize> {
         let universe = self.thrifty.system().universe();
         let mut indices = vec![None; universe.len()];
@@ -193,7 +194,7 @@ impl Contacts {
         self.configuration.node_ids().position(|id| id == node)
     }
 
-    /// Sets the alarm to when the next node is late.
+    /// Sets the timer for the next node that becomes late.
     fn set_alarm(&mut self) {
         let late_at = self.nodes.iter().filter_map(|contact| match contact {
             Contact::Waiting { late_at, .. } => *late_at,
@@ -206,8 +207,8 @@ impl Contacts {
     }
 }
 
-impl Drop for Contacts {
-    /// What has not come until now would have taken longer.
+impl Drop for NodeSelection {
+    /// Records the unanswered waits as lower bounds on latency.
     fn drop(&mut self) {
         for (id, contact) in self.configuration.node_ids().zip(&self.nodes) {
             if let Contact::Waiting { since, .. } = contact {

@@ -1,27 +1,28 @@
-//! What the compiler says where a call is taken for a future.
+//! A helpful compiler error for a call builder that is used as a `Future`.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-/// A call that has started, and is therefore a future.
+/// A bound that improves the compiler error for a call builder that is used as a `Future`.
 ///
-/// No type implements it: calls are turned into futures when they are awaited, so that they can be set up before.
+/// No type implements this trait. Call builders implement [`IntoFuture`] instead, so that they can
+/// be configured before they start.
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` is a call that has not started, and no future yet",
+    message = "`{Self}` is a call that has not started, not a future",
     label = "this call has not started",
-    note = "write `call.start()` to send it now and go on: it needs no task of yours",
+    note = "write `call.start()` to send it now and run it in the background",
     note = "write `call.into_future()` where a future is needed"
 )]
 pub trait Started {
-    /// What the future returns.
+    /// The output of the future.
     type Output;
 
     /// Polls the future.
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output>;
 }
 
-/// Makes the compiler say of a call why it is no future.
-macro_rules! no_future {
+/// Implements `Future` with an unsatisfiable bound, so that misuse reports the [`Started`] hint.
+macro_rules! not_a_future {
     ($call:ty, $($parameters:tt)*) => {
         #[doc(hidden)]
         impl<$($parameters)*> Future for $call
@@ -40,4 +41,4 @@ macro_rules! no_future {
     };
 }
 
-pub(crate) use no_future;
+pub(crate) use not_a_future;

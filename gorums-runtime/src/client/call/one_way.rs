@@ -7,9 +7,9 @@ use futures::FutureExt;
 use tokio::time::Instant;
 
 use super::error::MulticastError;
-use super::one_way_send::{Sealed, Sending};
-use super::stub::{Caller, NodeCaller, Unsent};
-use crate::client::fan_out::{Called, Watched, watch};
+use super::one_way_send::{PendingSend, Sealed};
+use super::stub::{CallArgs, Caller, NodeCaller};
+use crate::client::fan_out::{CallObserver, Called, watch};
 use crate::client::nested::Withdrawal;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
@@ -17,54 +17,55 @@ use crate::observe::telemetry::CallSpan;
 use crate::rpc::{CallOutcome, Envelope, Method, NodeId};
 use crate::util::{Panicked, debug_fields, guard};
 
-/// A one-way call to all nodes, in flight.
+/// A started one-way call to all nodes.
 ///
-/// The future is ready once the transport has taken the request on every node, or failed on it. That says nothing about
-/// whether a replica has handled the request, or ever will. If a node is at its
-/// [limit](crate::ManagerBuilder::one_way_limit) of one-way calls, the request to it waits for room. The deadline bounds
-/// the wait for room, for connections, and for the replicas.
+/// The future completes once every node's request has been handed to the transport or has failed.
+/// This does not mean that any replica has handled the request, or ever will. If a node has reached
+/// its [limit](crate::ManagerBuilder::one_way_limit) of one-way calls, the request waits for
+/// capacity. The deadline bounds the wait for capacity, connections and replicas.
 ///
-/// If a node stream breaks later, the node may have missed what was sent on it since the last call that it answered. Its
-/// [`last_error`](Node::last_error) then says how many one-way messages that may concern. Over plain gRPC, each
-/// request that the node has not answered by its deadline is reported in the same way.
+/// If a node stream fails later, the node may have missed any message sent since the last call that
+/// it answered. Its [`last_error`](Node::last_error) then reports how many one-way messages may be
+/// lost. Over plain gRPC, each request that is unanswered at its deadline is reported in the same
+/// way.
 ///
-/// # Methods that take a stream
+/// # Client-streaming methods
 ///
-/// Over plain gRPC, all multicasts of such a method to one [group](crate::CallOptions::group) go to a node on one stream, in
-/// the order of their calls. The first one opens the stream, which stays open while it is among the node's 64 most
-/// recently used. Three things follow. Only the metadata of the multicast that opened the stream
-/// reaches the replica. The deadline bounds the time until the transport has taken the request, and the replica does
-/// not learn it. The limit applies to those multicasts of the method that the transport has not taken yet.
+/// Over plain gRPC, all multicasts of a client-streaming method to one
+/// [group](crate::CallOptions::group) share one ordered stream per node. The first multicast opens
+/// the stream, which stays open while it is among the node's 64 most recently used. As a result,
+/// the replica sees only the metadata of that first multicast, and no deadline. The deadline and
+/// the limit apply only until the transport accepts a request.
 ///
-/// The stream ends when the connection breaks or the replica answers. Requests that the transport had taken and the
-/// replica had not handled are then lost; those that it had not taken fail. Nothing is sent again; the next multicast
-/// opens another stream. The node's [`last_error`](Node::last_error) says how the stream ended.
+/// The stream ends when the connection fails or the replica responds. Requests that were sent but
+/// not yet handled are then lost, and queued requests fail. Nothing is retried; the next multicast
+/// opens a new stream. The node's [`last_error`](Node::last_error) reports why the stream ended.
 ///
 /// # Cancel safety
 ///
-/// Dropping it withdraws the request from the nodes where the transport has not taken it, unless
-/// [`detach`](Self::detach) is used.
-#[must_use = "dropping a multicast withdraws what is not sent yet; `detach` lets it go on"]
+/// Dropping the future cancels the requests that are still queued; use [`detach`](Self::detach) to
+/// keep them.
+#[must_use = "dropping a multicast cancels its unsent requests; use `detach` to keep it running"]
 pub struct Multicast {
     pub(super) method: &'static str,
     nodes: usize,
-    sending: Vec<Sending>,
+    sending: Vec<PendingSend>,
     pub(super) failed: Vec<NodeError>,
-    /// Set if a function of the caller panicked, so that nothing was sent.
+    /// Set if the per-node function panicked, in which case nothing was sent.
     pub(super) panicked: Option<Panicked>,
     span: CallSpan,
-    watched: Watched,
+    observer: CallObserver,
     withdrawal: Withdrawal,
 }
 
 impl Multicast {
-    /// Ready when no request waits any more, with the errors of the nodes that it was not sent to.
+    /// Waits until every request has been sent or has failed, and returns the failures.
     pub(super) fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<Vec<NodeError>> {
-        let is_waiting = |sending: &mut Sending| match sending.poll_sent(cx) {
+        let is_waiting = |sending: &mut PendingSend| match sending.poll_sent(cx) {
             Poll::Pending => true,
             Poll::Ready(sent) => {
                 let status = sent.as_ref().map_err(NodeError::status);
-                self.watched.sent(sending.node_id(), status.copied());
+                self.observer.sent(sending.node_id(), status.copied());
                 self.failed.extend(sent.err());
                 false
             }
@@ -74,8 +75,8 @@ impl Multicast {
             ready!(self.withdrawal.poll_unpin(cx));
             let status = Withdrawal::status();
             for mut sending in self.sending.drain(..) {
-                self.watched.sent(sending.node_id(), Err(&status));
-                self.failed.push(sending.withdraw(status.clone()));
+                self.observer.sent(sending.node_id(), Err(&status));
+                self.failed.push(sending.cancel(status.clone()));
             }
         }
         Poll::Ready(std::mem::take(&mut self.failed))
@@ -83,14 +84,17 @@ impl Multicast {
 
     pub(super) fn end(&mut self, outcome: CallOutcome) {
         self.span.end(outcome);
-        self.watched.end(outcome);
+        self.observer.end(outcome);
     }
 
-    /// Lets the call go on in the background. The request to a node that is at its limit of one-way calls is dropped.
-    /// The call does not keep its nodes connected: it has two seconds to reach a node whose last handle is dropped.
+    /// Lets the call continue in the background.
+    ///
+    /// The request is dropped for any node that has reached its limit of one-way calls. A detached
+    /// call does not keep its nodes connected: it has two seconds to finish after a node's last
+    /// handle is dropped.
     pub fn detach(mut self) {
         let sending = std::mem::take(&mut self.sending).into_iter();
-        self.span.in_scope(|| sending.for_each(Sending::detach));
+        self.span.in_scope(|| sending.for_each(PendingSend::detach));
         self.end(CallOutcome::Detached);
     }
 }
@@ -104,16 +108,16 @@ impl Future for Multicast {
             self.end(CallOutcome::Panicked);
             return Poll::Ready(Err(MulticastError::panicked(self.method, panicked)));
         }
-        Poll::Ready(match failed.is_empty() {
-            true => {
-                self.end(CallOutcome::Sent);
-                Ok(())
-            }
-            false => {
-                self.end(CallOutcome::Failed);
-                Err(MulticastError::not_sent(self.method, self.nodes, failed))
-            }
-        })
+        if failed.is_empty() {
+            self.end(CallOutcome::Sent);
+            return Poll::Ready(Ok(()));
+        }
+        self.end(CallOutcome::Failed);
+        Poll::Ready(Err(MulticastError::not_sent(
+            self.method,
+            self.nodes,
+            failed,
+        )))
     }
 }
 
@@ -125,26 +129,28 @@ debug_fields!(Multicast, |it| {
 
 /// A one-way call to all nodes that has not started.
 #[must_use = "a call does nothing until it is started"]
-pub struct MulticastCall<M: Method>(Unsent<M::Request>);
+pub struct MulticastCall<M: Method>(CallArgs<M::Request>);
 
 impl<M: Method> MulticastCall<M> {
-    /// A call that sends `request` to every node of `caller`. For generated code.
+    /// Creates a call to every node of `caller`. Used by generated code.
+    #[doc(hidden)]
     pub fn new<Q>(caller: &Caller<Q>, request: M::Request) -> Self {
-        Self(Unsent::new(caller, request))
+        Self(CallArgs::new(caller, request))
     }
 
-    /// A call that sends each node what `per_node` makes of `request` for it, or nothing. For generated code.
+    /// Creates a call with a separate request for each node. Used by generated code.
+    #[doc(hidden)]
     pub fn per_node<Q>(
         caller: &Caller<Q>,
         request: M::Request,
         per_node: impl FnMut(&M::Request, NodeId) -> Option<M::Request> + Send + 'static,
     ) -> Self {
-        Self(Unsent::new(caller, request).per_node(per_node))
+        Self(CallArgs::new(caller, request).per_node(per_node))
     }
 
     /// Sends the requests.
     pub fn start(self) -> Multicast {
-        let Unsent {
+        let CallArgs {
             configuration,
             mut request,
             mut per_node,
@@ -155,11 +161,11 @@ impl<M: Method> MulticastCall<M> {
         let now = Instant::now();
         let deadline = options.deadline(now);
         let withdrawal = options.withdrawal();
-        let watched =
+        let observer =
             span.in_scope(|| watch::<M>(&configuration, &mut request, &mut options, deadline, now));
         let envelope = Envelope::new::<M>(options.metadata, deadline, now);
-        let (sending, watched) = match watched {
-            Ok(watched) => {
+        let (sending, observer) = match observer {
+            Ok(observer) => {
                 let mut shared = None;
                 // Each node's request, and none for those that are skipped.
                 let mut address = |node: &Node| {
@@ -176,15 +182,15 @@ impl<M: Method> MulticastCall<M> {
                 let sending = span.in_scope(|| {
                     let requests = configuration.nodes().filter_map(&mut address);
                     let requests = guard(|| requests.collect::<Vec<_>>())?.into_iter();
-                    let sending = requests.map(|(node, it)| Sending::start(node, it, deadline));
+                    let sending = requests.map(|(node, it)| PendingSend::start(node, it, deadline));
                     Ok(sending.collect())
                 });
-                (sending, watched)
+                (sending, observer)
             }
             Err(refusal) => {
                 let nodes = configuration.nodes().cloned();
-                let refused = nodes.map(|node| Sending::refused(node, refusal.clone()));
-                (Ok(refused.collect()), Watched::default())
+                let refused = nodes.map(|node| PendingSend::refused(node, refusal.clone()));
+                (Ok(refused.collect()), CallObserver::default())
             }
         };
         let (sending, panicked) = match sending {
@@ -198,7 +204,7 @@ impl<M: Method> MulticastCall<M> {
             failed: Vec::new(),
             panicked,
             span,
-            watched,
+            observer,
             withdrawal,
         }
     }
@@ -210,14 +216,16 @@ debug_fields!([M: Method] MulticastCall<M>, |it| {
     options: it.0.options,
 });
 
-/// A one-way call to one node, in flight.
+/// A started one-way call to one node.
 ///
-/// The future is ready once the transport has taken the request or failed; see [`Multicast`].
-#[must_use = "dropping a unicast withdraws it if it is not sent yet; `detach` lets it go on"]
+/// The future completes once the request has been handed to the transport or has failed. See
+/// [`Multicast`].
+#[must_use = "dropping a unicast cancels its request if it is unsent; use `detach` to keep it running"]
 pub struct Unicast(Multicast);
 
 impl Unicast {
-    /// Sends `request` to the node of `caller`. For generated code.
+    /// Sends `request` to the node of `caller`. Used by generated code.
+    #[doc(hidden)]
     pub fn start<M: Method>(caller: &NodeCaller, mut request: M::Request) -> Self {
         let mut options = caller.options().clone();
         let now = Instant::now();
@@ -231,18 +239,19 @@ impl Unicast {
             started: now,
         };
         let nodes = std::iter::once(node.id());
-        let watched = span
-            .in_scope(|| Watched::start::<M>(called, nodes, &mut request, &mut options, deadline));
+        let observer = span.in_scope(|| {
+            CallObserver::start::<M>(called, nodes, &mut request, &mut options, deadline)
+        });
         let envelope = Envelope::new::<M>(options.metadata, deadline, now);
-        let (sending, watched) = match watched {
-            Ok(watched) => {
+        let (sending, observer) = match observer {
+            Ok(observer) => {
                 let sending = span.in_scope(|| {
                     let request = Sealed::new(&node, &request, &envelope);
-                    Sending::start(node, request, deadline)
+                    PendingSend::start(node, request, deadline)
                 });
-                (sending, watched)
+                (sending, observer)
             }
-            Err(refusal) => (Sending::refused(node, refusal), Watched::default()),
+            Err(refusal) => (PendingSend::refused(node, refusal), CallObserver::default()),
         };
         Self(Multicast {
             method: M::DESCRIPTOR.full_name(),
@@ -251,13 +260,12 @@ impl Unicast {
             failed: Vec::new(),
             panicked: None,
             span,
-            watched,
+            observer,
             withdrawal,
         })
     }
 
-    /// Lets the call go on in the background. If the node is at its limit of one-way calls, the request is dropped. The
-    /// call does not keep the node connected: it has two seconds to reach a node whose last handle is dropped.
+    /// Lets the call continue in the background. See [`Multicast::detach`].
     pub fn detach(self) {
         self.0.detach();
     }

@@ -1,4 +1,4 @@
-//! A one-way request that is being sent.
+//! Sends a one-way request to one node, on either transport.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -21,15 +21,15 @@ use crate::rpc::{Alarm, Deadline, Envelope, HandedOver, NodeId, Receipt, Transpo
 use crate::util::debug_fields;
 use crate::wire::{CallNumber, Frame, Head, Queue};
 
-/// A one-way request that waits for the connection to one node.
-pub(super) struct Sending {
+/// A one-way request that is waiting to be handed to the transport.
+pub(super) struct PendingSend {
     node: Node,
     start: Instant,
     sent: oneshot::Receiver<HandedOver>,
-    /// Whether the node had room for the request when it was made.
-    had_room: bool,
+    /// Whether the request was admitted without waiting for capacity.
+    had_capacity: bool,
     /// `None` once the request is sent or detached.
-    withdraw: Option<Withdraw>,
+    cancel: Option<CancelHandle>,
 }
 
 /// An encoded one-way request, for any number of nodes.
@@ -54,26 +54,28 @@ impl Sealed {
             return Self::OnStream(number, frame);
         }
         let encoded = EncodedRequest::new(envelope, request, options);
-        match envelope.method.streams_requests() {
-            true => Self::Message(encoded),
-            false => Self::Call(encoded),
+        if envelope.method.streams_requests() {
+            Self::Message(encoded)
+        } else {
+            Self::Call(encoded)
         }
     }
 }
 
-/// What withdraws a request.
-enum Withdraw {
-    /// A task sends it.
+/// A handle for cancelling an unsent request.
+enum CancelHandle {
+    /// The task that sends the request.
     Call(AbortHandle),
-    /// It is in the queue of a client stream, or in that of the node stream if there is none here. Its deadline withdraws it.
+    /// The request's id, queue and deadline. The queue is that of a client-streaming RPC, or `None`
+    /// for the node stream.
     Queued(CallNumber, Option<Arc<Queue>>, Alarm),
 }
 
-impl Sending {
-    /// Sends a request.
+impl PendingSend {
+    /// Enqueues the request, or spawns a task to send it.
     pub(super) fn start(node: Node, request: Sealed, deadline: Deadline) -> Self {
         let start = Instant::now();
-        let (receipt, sent) = Receipt::until(deadline);
+        let (notifier, sent) = Receipt::until(deadline);
         let queued = match request {
             _ if node.info().is_closed() || node.info().drain.has_begun() => {
                 Err(node.info().ended())
@@ -81,23 +83,23 @@ impl Sending {
             Sealed::Call(request) => return Self::call(node, request, deadline),
             Sealed::Message(request) => {
                 let number = node.stream().numbers().one_way();
-                let queued = request.send_message(node.message_streams(), number, receipt);
-                queued.map(|(queue, had_room)| (number, Some(queue), had_room))
+                let queued = request.send_message(node.message_streams(), number, notifier);
+                queued.map(|(queue, had_capacity)| (number, Some(queue), had_capacity))
             }
             Sealed::OnStream(number, frame) => frame
                 .and_then(|frame| {
-                    let sender = Sender::OneWay(number, receipt);
+                    let sender = Sender::OneWay(number, notifier);
                     node.stream().send_or_wait(frame, sender)
                 })
-                .map(|had_room| (number, None, had_room)),
+                .map(|had_capacity| (number, None, had_capacity)),
         };
         match queued {
-            Ok((number, queue, had_room)) => Self {
+            Ok((number, queue, had_capacity)) => Self {
                 node,
                 start,
                 sent,
-                had_room,
-                withdraw: Some(Withdraw::Queued(number, queue, deadline.alarm())),
+                had_capacity,
+                cancel: Some(CancelHandle::Queued(number, queue, deadline.alarm())),
             },
             Err(status) => {
                 let status = node.info().fail(start, status);
@@ -106,39 +108,39 @@ impl Sending {
         }
     }
 
-    /// A request that must not be sent.
+    /// Creates a request that has already failed with `status`.
     pub(super) fn refused(node: Node, status: Status) -> Self {
-        let (receipt, sent) = Receipt::new();
-        receipt.sign(Err(status));
+        let (notifier, sent) = Receipt::new();
+        notifier.sign(Err(status));
         Self {
             node,
             start: Instant::now(),
             sent,
-            had_room: true,
-            withdraw: None,
+            had_capacity: true,
+            cancel: None,
         }
     }
 
-    /// Sends a request as a call of its own, in the background, until `deadline` at most.
+    /// Sends the request as a unary RPC in a background task that ends by `deadline`.
     fn call(node: Node, request: EncodedRequest, deadline: Deadline) -> Self {
-        let (receipt, sent) = Receipt::new();
+        let (notifier, sent) = Receipt::new();
         let start = Instant::now();
-        let (link, room) = (node.link(), Arc::clone(node.one_way_room()));
-        let place = Arc::clone(&room).try_acquire_owned().ok();
-        let had_room = place.is_some();
+        let (link, permits) = (node.link(), Arc::clone(node.one_way_room()));
+        let permit = Arc::clone(&permits).try_acquire_owned().ok();
+        let had_capacity = permit.is_some();
         let mut unconfirmed = UnconfirmedCall {
             node: node.unkept(),
             start,
-            receipt: Some(receipt.clone()),
+            notifier: Some(notifier.clone()),
             _drain: node.info().drain.one_way.token(),
         };
         let call = async move {
-            let _place = match place {
-                Some(place) => Some(place),
+            let _permit = match permit {
+                Some(permit) => Some(permit),
                 // The semaphore is never closed.
-                None => room.acquire_owned().await.ok(),
+                None => permits.acquire_owned().await.ok(),
             };
-            request.send::<()>(link, Some(receipt)).await
+            request.send::<()>(link, Some(notifier)).await
         };
         let call = async move {
             let outcome = match deadline.instant() {
@@ -149,99 +151,99 @@ impl Sending {
             };
             unconfirmed.end(outcome);
         };
-        let withdraw = node.tasks().start(call.in_current_span());
+        let cancel = node.tasks().start(call.in_current_span());
         Self {
             node,
             start,
             sent,
-            had_room,
-            withdraw: Some(Withdraw::Call(withdraw)),
+            had_capacity,
+            cancel: Some(CancelHandle::Call(cancel)),
         }
     }
 
-    /// The node that it goes to.
     pub(super) fn node_id(&self) -> NodeId {
         self.node.id()
     }
 
-    /// Withdraws a request that was not sent, for the reason in `status`. Returns its error.
-    pub(super) fn withdraw(&mut self, status: Status) -> NodeError {
-        self.take_back();
-        self.withdraw = None;
+    /// Cancels an unsent request and returns `status` as its error.
+    pub(super) fn cancel(&mut self, status: Status) -> NodeError {
+        self.dequeue();
+        self.cancel = None;
         self.node.info().error(status)
     }
 
-    /// Takes the request out of its queue, or ends the task that sends it.
-    fn take_back(&self) {
-        match &self.withdraw {
-            Some(Withdraw::Call(call)) => call.abort(),
-            Some(Withdraw::Queued(number, Some(queue), _)) => queue.withdraw(*number),
-            Some(Withdraw::Queued(number, None, _)) => self.node.stream().withdraw(*number),
+    /// Removes the request from its queue, or aborts the task that sends it.
+    fn dequeue(&self) {
+        match &self.cancel {
+            Some(CancelHandle::Call(call)) => call.abort(),
+            Some(CancelHandle::Queued(number, Some(queue), _)) => queue.withdraw(*number),
+            Some(CancelHandle::Queued(number, None, _)) => self.node.stream().withdraw(*number),
             None => {}
         }
     }
 
     pub(super) fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), NodeError>> {
-        // Once the outcome is known, the timer is not polled: its runtime may have ended.
+        // Do not poll the timer once the outcome is known, because its runtime may have shut down.
         let mut sent = self.sent.poll_unpin(cx);
         if sent.is_pending()
-            && let Some(Withdraw::Queued(_, _, alarm)) = &mut self.withdraw
+            && let Some(CancelHandle::Queued(_, _, alarm)) = &mut self.cancel
             && alarm.poll_unpin(cx).is_ready()
         {
-            self.take_back();
-            // The queue may keep the receipt for a while.
+            self.dequeue();
+            // The queue removes entries lazily, so do not wait for it to drop the notifier.
             self.sent.close();
             sent = self.sent.poll_unpin(cx);
         }
         let info = self.node.info();
-        let sent = match (ready!(sent), &self.withdraw) {
-            // No task has reported it.
-            (Ok(Err(status)), Some(Withdraw::Queued(..))) => {
+        let sent = match (ready!(sent), &self.cancel) {
+            // A queued request has no task that would have recorded the failure.
+            (Ok(Err(status)), Some(CancelHandle::Queued(..))) => {
                 Err(info.fail(self.start, info.explain(status)))
             }
             (Ok(sent), _) => sent,
-            (Err(_), Some(Withdraw::Queued(_, _, Alarm::Never))) => {
+            (Err(_), Some(CancelHandle::Queued(_, _, Alarm::Never))) => {
                 let ended = Status::unavailable("the stream to the node has ended");
                 Err(info.fail(self.start, ended))
             }
-            // While somebody waits for a message, only its deadline withdraws it.
-            (Err(_), Some(Withdraw::Queued(..))) => {
+            // Only the deadline can dequeue a request that is still being awaited.
+            (Err(_), Some(CancelHandle::Queued(..))) => {
                 Err(info.fail(self.start, Deadline::exceeded()))
             }
             (Err(_), _) => Err(info.ended()),
         };
         let sent = sent.map_err(|status| info.error(status));
-        self.withdraw = None;
+        self.cancel = None;
         Poll::Ready(sent)
     }
 
-    /// Lets the call go on, or drops and reports it if it would have to wait for room.
+    /// Lets the request continue in the background. If it is waiting for capacity, drops it and
+    /// reports the loss.
     pub(super) fn detach(mut self) {
-        if !self.had_room && !self.is_sent() {
+        if !self.had_capacity && !self.is_sent() {
             let status = self.node.no_room_for_one_way();
             self.node.info().observations.meter().drop_call();
             self.node.fail(self.start, status);
             return;
         }
-        match &self.withdraw {
-            // A task has to withdraw it at its deadline, and to report it if the stream ends before it is sent.
-            Some(Withdraw::Queued(..)) => self.go_on(),
-            _ => self.withdraw = None,
+        match &self.cancel {
+            // A task must enforce the deadline and report a stream failure.
+            Some(CancelHandle::Queued(..)) => self.spawn(),
+            _ => self.cancel = None,
         }
     }
 
-    /// Waits for the outcome in a task. It does not keep the node connected.
-    fn go_on(mut self) {
+    /// Waits for the outcome in a task that does not keep the node connected.
+    fn spawn(mut self) {
         self.node = self.node.unkept();
         let tasks = self.node.tasks().clone();
         let outcome = async move {
-            // Nobody waits for the outcome of a detached call.
+            // `poll_sent` has already recorded any failure on the node.
             let _ = poll_fn(|cx| self.poll_sent(cx)).await;
         };
         tasks.spawn(outcome.in_current_span());
     }
 
-    /// Whether the transport has taken the request, or failed.
+    /// Returns whether the request has been handed to the transport or has failed.
     fn is_sent(&mut self) -> bool {
         !matches!(
             self.sent.try_recv(),
@@ -250,21 +252,21 @@ impl Sending {
     }
 }
 
-/// A one-way call over plain gRPC that the node has not answered. Any other end than a successful answer may be a loss, and
-/// is reported.
+/// A guard for an unanswered one-way call over plain gRPC. It reports a possible loss unless the
+/// call succeeds.
 struct UnconfirmedCall {
     node: Node,
     start: Instant,
     /// `None` once the call has ended.
-    receipt: Option<Receipt>,
+    notifier: Option<Receipt>,
     _drain: TaskTrackerToken,
 }
 
 impl UnconfirmedCall {
     fn end(&mut self, outcome: Result<(), Status>) {
-        if let (Some(receipt), Err(status)) = (self.receipt.take(), outcome) {
+        if let (Some(notifier), Err(status)) = (self.notifier.take(), outcome) {
             let info = self.node.info();
-            let was_sent = !receipt.sign(Err(info.fail(self.start, status)));
+            let was_sent = !notifier.sign(Err(info.fail(self.start, status)));
             if was_sent {
                 info.drain.record_loss(1);
             }
@@ -274,19 +276,19 @@ impl UnconfirmedCall {
 
 impl Drop for UnconfirmedCall {
     fn drop(&mut self) {
-        // Otherwise the caller cancelled the call before it was sent.
+        // If the node is still open, the caller cancelled the unsent call, which is not a loss.
         if self.node.tasks().is_closed() {
             self.end(Err(self.node.info().ended()));
         }
     }
 }
 
-impl Drop for Sending {
+impl Drop for PendingSend {
     fn drop(&mut self) {
-        if self.withdraw.is_some() && !self.is_sent() {
-            self.take_back();
+        if self.cancel.is_some() && !self.is_sent() {
+            self.dequeue();
         }
     }
 }
 
-debug_fields!(Sending, |it| (it.node.id()));
+debug_fields!(PendingSend, |it| (it.node.id()));

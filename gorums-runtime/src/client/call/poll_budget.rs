@@ -1,49 +1,47 @@
-//! How many replies a call handles before it yields.
+//! Limits the work that a call does before it yields to the runtime.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// What a call with streams of replies has handled since it last checked its deadline and yielded. Nodes may send
-/// without end, which must delay neither the deadline nor other tasks.
+/// A budget for processing streamed replies, so that an endless stream cannot starve other tasks or
+/// delay the deadline.
 #[derive(Debug, Default)]
-pub(crate) struct Turn {
-    /// When the turn first read the clock.
-    began: Option<Instant>,
-    /// The number of replies in the turn.
+pub(crate) struct PollBudget {
+    /// The time of the first clock check.
+    started_at: Option<Instant>,
     replies: usize,
-    /// The replies, and their bytes, since the turn last read the clock.
-    unclocked: (usize, usize),
+    /// The number and total size of the replies since the last clock check.
+    unchecked: (usize, usize),
 }
 
-impl Turn {
-    /// The most replies of a turn.
-    const REPLIES: usize = 4096;
-    /// The approximate length of a turn.
-    const TIME: Duration = Duration::from_millis(1);
-    /// The turn reads the clock after this many replies, or bytes of them.
-    const UNCLOCKED: (usize, usize) = (64, 64 * 1024);
+impl PollBudget {
+    const MAX_REPLIES: usize = 4096;
+    const MAX_DURATION: Duration = Duration::from_millis(1);
+    /// The number of replies, or of bytes, between two clock checks.
+    const CHECK_INTERVAL: (usize, usize) = (64, 64 * 1024);
 
     /// Counts a reply of `bytes` bytes.
-    pub(crate) fn take(&mut self, bytes: usize) {
+    pub(crate) fn consume(&mut self, bytes: usize) {
         self.replies += 1;
-        self.unclocked.0 += 1;
-        self.unclocked.1 += bytes;
+        self.unchecked.0 += 1;
+        self.unchecked.1 += bytes;
     }
 
-    /// Whether the turn is over. If so, the next one begins.
-    pub(crate) fn is_over(&mut self) -> bool {
-        if self.unclocked.0 < Self::UNCLOCKED.0 && self.unclocked.1 < Self::UNCLOCKED.1 {
+    /// Returns whether the budget is exhausted, and resets it if so.
+    pub(crate) fn is_exhausted(&mut self) -> bool {
+        if self.unchecked.0 < Self::CHECK_INTERVAL.0 && self.unchecked.1 < Self::CHECK_INTERVAL.1 {
             return false;
         }
-        self.unclocked = (0, 0);
+        self.unchecked = (0, 0);
         let now = Instant::now();
-        let began = *self.began.get_or_insert(now);
-        let is_over = self.replies >= Self::REPLIES || now.duration_since(began) >= Self::TIME;
-        if is_over {
+        let started_at = *self.started_at.get_or_insert(now);
+        let is_exhausted = self.replies >= Self::MAX_REPLIES
+            || now.duration_since(started_at) >= Self::MAX_DURATION;
+        if is_exhausted {
             *self = Self::default();
         }
-        is_over
+        is_exhausted
     }
 }
 
@@ -52,25 +50,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_turn_ends_after_so_many_replies() {
-        let mut turn = Turn::default();
+    fn budget_is_exhausted_by_reply_count() {
+        let mut budget = PollBudget::default();
         let mut taken = 0;
-        while !turn.is_over() {
-            turn.take(0);
+        while !budget.is_exhausted() {
+            budget.consume(0);
             taken += 1;
         }
-        assert!((1..=Turn::REPLIES).contains(&taken), "{taken}");
-        assert!(!turn.is_over());
+        assert!((1..=PollBudget::MAX_REPLIES).contains(&taken), "{taken}");
+        assert!(!budget.is_exhausted());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_turn_ends_after_a_while_however_few_replies_it_had() {
-        let mut turn = Turn::default();
-        turn.take(usize::MAX / 2);
-        assert!(!turn.is_over());
-        tokio::time::advance(Turn::TIME).await;
-        assert!(!turn.is_over());
-        turn.take(usize::MAX / 2);
-        assert!(turn.is_over());
+    async fn budget_is_exhausted_by_elapsed_time() {
+        let mut budget = PollBudget::default();
+        budget.consume(usize::MAX / 2);
+        assert!(!budget.is_exhausted());
+        tokio::time::advance(PollBudget::MAX_DURATION).await;
+        assert!(!budget.is_exhausted());
+        budget.consume(usize::MAX / 2);
+        assert!(budget.is_exhausted());
     }
 }

@@ -8,25 +8,26 @@ use futures::FutureExt;
 
 use super::decide::{Decide, Decided};
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
-use super::not_a_future::no_future;
+use super::not_a_future::not_a_future;
 use super::quorum_future::{FutureState, QuorumCallFuture, WithNodeIdsFuture};
-use super::stub::{Caller, Unsent};
+use super::stub::{CallArgs, Caller};
 use super::task::CallTask;
 use crate::client::options::option_methods;
 use crate::rpc::{MethodDescriptor, NodeId};
 use crate::util::debug_fields;
 
-/// A quorum call that has not started: set it up, then await it.
+/// A quorum call that has not started. Configure it, then await it.
 ///
-/// The call starts when it is first polled. It sends the request to every node of the configuration, hands each
-/// reply to the quorum function, and ends with the function's result as soon as it decides. Otherwise it ends with
-/// a [`QuorumCallError`] when every node has answered, failed or been skipped, when its deadline passes, or when
-/// the manager closes.
+/// The call starts when it is first polled. It sends the request to every node of the
+/// configuration, passes each reply to the quorum function, and completes as soon as that function
+/// returns a result. It fails with a [`QuorumCallError`] if the remaining nodes cannot decide it,
+/// its deadline passes or the manager closes. A failed call cancels its pending requests.
 ///
-/// Once the call is decided, the nodes that have not answered yet go on with it, so that a replica that lags still
-/// applies a write. Their replies are discarded, the call's deadline applies to them, and their number is bounded by
-/// [`ManagerBuilder::straggler_limit`](crate::ManagerBuilder::straggler_limit). See
-/// [`cancel_rest`](Self::cancel_rest) for the alternative.
+/// Once the call is decided, its pending requests continue in the background, so that a lagging
+/// replica still applies a write. These requests are called stragglers. Their replies are
+/// discarded, they keep the call's deadline, and
+/// [`ManagerBuilder::straggler_limit`](crate::ManagerBuilder::straggler_limit) bounds their number.
+/// Use [`cancel_rest`](Self::cancel_rest) to cancel them instead.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -45,46 +46,51 @@ use crate::util::debug_fields;
 /// # }
 /// ```
 ///
-/// A call owns what it needs: it can be spawned, stored, raced and joined. Calls of one configuration do not wait
-/// for each other, and a slow node does not delay the others.
+/// A call borrows nothing, so it can be spawned, stored, raced and joined. A slow node does not
+/// delay the other nodes. On a node stream, however, a request waits behind the bytes and ordered
+/// handlers of earlier requests to the same node.
 ///
 /// # Panics
 ///
-/// When a call with a timeout is polled outside of a tokio runtime.
+/// Panics if a call with a timeout is polled outside a tokio runtime.
 ///
 /// # Cancel safety
 ///
-/// Dropping a call before it is decided withdraws it from every node: the servers see the cancellation. Nodes that
-/// have handled the request by then have handled it.
+/// Dropping an undecided call cancels it on every node. Some nodes may already have handled the
+/// request.
 #[must_use = "a call does nothing until it is awaited"]
 pub struct QuorumCall<M: Decide<Q>, Q> {
-    pub(crate) unsent: Unsent<M::Request>,
+    pub(crate) args: CallArgs<M::Request>,
     pub(crate) spec: Arc<Q>,
 }
 
 impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
-    /// A call of `request` on every node of `caller`, decided by its spec. For generated code.
+    /// Creates a call to every node of `caller`. Used by generated code.
+    #[doc(hidden)]
     pub fn new(caller: &Caller<Q>, request: M::Request) -> Self {
         Self {
-            unsent: Unsent::new(caller, request),
+            args: CallArgs::new(caller, request),
             spec: caller.shared_spec(),
         }
     }
 
-    /// A call that sends each node what `per_node` makes of `request` for it. A node for which it makes none is
-    /// skipped: nothing is sent to it, and it counts neither as a reply nor as an error. For generated code.
+    /// Creates a call with a separate request for each node. Used by generated code.
+    ///
+    /// If `per_node` returns `None`, the node is skipped and counts as neither a reply nor an
+    /// error.
+    #[doc(hidden)]
     pub fn per_node(
         caller: &Caller<Q>,
         request: M::Request,
         per_node: impl FnMut(&M::Request, NodeId) -> Option<M::Request> + Send + 'static,
     ) -> Self {
         Self {
-            unsent: Unsent::new(caller, request).per_node(per_node),
+            args: CallArgs::new(caller, request).per_node(per_node),
             spec: caller.shared_spec(),
         }
     }
 
-    option_methods!(decided unsent.options);
+    option_methods!(decided args.options);
 
     /// Also returns the nodes whose replies the quorum function saw.
     pub fn with_node_ids(self) -> WithNodeIds<M, Q> {
@@ -93,11 +99,11 @@ impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
 }
 
 impl<M: Decide<Q>, Q: Send + Sync + 'static> QuorumCall<M, Q> {
-    /// Starts the call now instead of at its first poll. The request has been sent when this returns.
+    /// Starts the call immediately and returns a handle to its result.
     ///
-    /// Calls that are started one after the other are sent in that order.
+    /// Calls are sent in the order in which they are started.
     pub fn start(self) -> QuorumCallHandle<M::Output> {
-        let runtime = self.unsent.configuration.tasks().runtime().clone();
+        let runtime = self.args.configuration.tasks().runtime().clone();
         let call = self.with_node_ids().into_future().boxed();
         QuorumCallHandle {
             method: M::DESCRIPTOR,
@@ -115,16 +121,16 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> IntoFuture for QuorumCall<M, Q> {
     }
 }
 
-no_future!(QuorumCall<M, Q>, M: Decide<Q>, Q);
+not_a_future!(QuorumCall<M, Q>, M: Decide<Q>, Q);
 
 debug_fields!([M: Decide<Q>, Q] QuorumCall<M, Q>, |it| {
     method: M::DESCRIPTOR.full_name(),
-    configuration: it.unsent.configuration.id(),
-    options: it.unsent.options,
+    configuration: it.args.configuration.id(),
+    options: it.args.options,
 });
 
-/// A quorum call that also returns the ids of the nodes that its result came from. [`QuorumCall::with_node_ids`]
-/// creates it.
+/// A quorum call that also returns the nodes that replied. Created by
+/// [`QuorumCall::with_node_ids`].
 #[must_use = "a call does nothing until it is awaited"]
 pub struct WithNodeIds<M: Decide<Q>, Q>(QuorumCall<M, Q>);
 
@@ -139,17 +145,17 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> IntoFuture for WithNodeIds<M, Q> {
     }
 }
 
-no_future!(WithNodeIds<M, Q>, M: Decide<Q>, Q);
+not_a_future!(WithNodeIds<M, Q>, M: Decide<Q>, Q);
 
-/// The handle of a quorum call that has been sent, and a future of its result.
+/// A handle to a started quorum call. Await it to get the result.
 ///
 /// The call runs on the runtime on which its manager was created, whether or not the handle is polled.
 ///
 /// # Cancel safety
 ///
-/// The handle may be polled, left and polled again. Dropping it before the call is decided withdraws the call from
-/// every node, unless [`detach`](Self::detach) is used.
-#[must_use = "dropping the handle of a call withdraws it; `detach` lets it go on"]
+/// Awaiting `&mut handle` is cancel safe. Dropping the handle of an undecided call cancels the call
+/// on every node; use [`detach`](Self::detach) to keep it running.
+#[must_use = "dropping the handle of a call cancels it; use `detach` to keep it running"]
 pub struct QuorumCallHandle<T> {
     method: MethodDescriptor,
     task: CallTask<Outcome<T>>,
@@ -158,13 +164,15 @@ pub struct QuorumCallHandle<T> {
 type Outcome<T> = Result<Decided<T>, QuorumCallError>;
 
 impl<T: Send + 'static> QuorumCallHandle<T> {
-    /// Whether the call has ended, so that the handle is ready.
+    /// Returns whether the call has finished.
     pub fn is_done(&self) -> bool {
         self.task.is_done()
     }
 
-    /// Lets the call go on in the background and discards its result. The call keeps its nodes connected until it ends,
-    /// so give it a timeout: otherwise nodes that never answer make it last for ever.
+    /// Lets the call continue in the background and discards its result.
+    ///
+    /// Give the call a timeout. Otherwise, an unresponsive node keeps the call and its connections
+    /// alive forever.
     pub fn detach(mut self) {
         self.task.detach();
     }
@@ -178,7 +186,7 @@ impl<T: Send + 'static> QuorumCallHandle<T> {
     fn poll_outcome(&mut self, cx: &mut Context<'_>) -> Poll<Outcome<T>> {
         let outcome = ready!(self.task.poll(cx));
         Poll::Ready(outcome.unwrap_or_else(|panicked| {
-            // Without a panic, the manager's runtime has ended.
+            // If the task did not panic, the manager's runtime has shut down.
             let cause = panicked.map_or(QuorumCallErrorKind::Closed.into(), Undecided::from);
             let method = self.method.full_name();
             Err(QuorumCallError::new(method, cause, 0, Vec::new()))
@@ -197,7 +205,7 @@ impl<T: Send + 'static> Future for QuorumCallHandle<T> {
 
 impl<T> Drop for QuorumCallHandle<T> {
     fn drop(&mut self) {
-        self.task.withdraw();
+        self.task.cancel();
     }
 }
 

@@ -1,4 +1,4 @@
-//! A quorum call in flight.
+//! The state machine of a running quorum call.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -15,12 +15,12 @@ use tonic::{Code, Status};
 
 use super::decide::{Decide, Decided, Outstanding, Tally};
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
-use super::node_selection::Contacts;
-use super::poll_budget::Turn;
+use super::node_selection::NodeSelection;
+use super::poll_budget::PollBudget;
 use super::quorum::QuorumCall;
-use super::replies::{Replies, TooMany};
-use super::stub::Unsent;
-use crate::client::fan_out::{Arrived, Contacted, FanOut, PerNode, USUAL_NODES};
+use super::replies::{Replies, ReplyLimitExceeded};
+use super::stub::CallArgs;
+use crate::client::fan_out::{FanOut, INLINE_NODES, NodeResponse, PerNode, Recipients};
 use crate::client::nested::Withdrawal;
 use crate::client::node_state::NodeError;
 use crate::observe::telemetry::CallSpan;
@@ -35,7 +35,7 @@ pub struct QuorumCallFuture<M: Decide<Q>, Q>(pub(super) FutureState<M, Q>);
 #[must_use = "a call does nothing until it is awaited"]
 pub struct WithNodeIdsFuture<M: Decide<Q>, Q>(pub(super) FutureState<M, Q>);
 
-// Nothing is pinned in place: what needs a stable address is boxed.
+// No field is structurally pinned.
 impl<M: Decide<Q>, Q> Unpin for QuorumCallFuture<M, Q> {}
 impl<M: Decide<Q>, Q> Unpin for WithNodeIdsFuture<M, Q> {}
 
@@ -67,10 +67,10 @@ debug_fields!([M: Decide<Q>, Q] WithNodeIdsFuture<M, Q>, |it| (it.0));
 
 #[expect(
     clippy::large_enum_variant,
-    reason = "to box what runs would be one more allocation for each call"
+    reason = "boxing the running state would add an allocation to every call"
 )]
 pub(super) enum FutureState<M: Decide<Q>, Q> {
-    /// `None` while it starts, and once it has ended.
+    /// Holds `None` while the call is starting and after it has finished.
     Ready(Option<QuorumCall<M, Q>>),
     RunningCall(RunningCall<M, Q>, CallSpan),
 }
@@ -100,7 +100,7 @@ impl<M: Decide<Q>, Q> FutureState<M, Q> {
 
     #[inline]
     fn start(&mut self, call: QuorumCall<M, Q>) -> Result<(), QuorumCallError> {
-        let (configuration, options) = (&call.unsent.configuration, &call.unsent.options);
+        let (configuration, options) = (&call.args.configuration, &call.args.options);
         let (id, nodes) = (configuration.id(), configuration.size());
         let mut span = CallSpan::quorum_call(M::DESCRIPTOR, id, nodes, options.timeout);
         match span.in_scope(|| RunningCall::start(call)) {
@@ -131,9 +131,9 @@ impl<M: Decide<Q>, Q> fmt::Debug for FutureState<M, Q> {
 }
 
 /// The nodes that have replied, in order of arrival.
-type Nodes = SmallVec<[NodeId; USUAL_NODES]>;
+type Nodes = SmallVec<[NodeId; INLINE_NODES]>;
 
-/// A call that was sent, and what has come back so far.
+/// A started call and its responses so far.
 pub(super) struct RunningCall<M: Decide<Q>, Q> {
     spec: Arc<Q>,
     request: M::Request,
@@ -141,41 +141,41 @@ pub(super) struct RunningCall<M: Decide<Q>, Q> {
     replies: Replies<M::Reply>,
     nodes: Nodes,
     errors: Vec<NodeError>,
-    /// The nodes that send no reply any more.
+    /// The nodes that will send no more replies.
     lost: Vec<NodeId>,
-    /// The nodes of a call that does not contact all of them at once.
-    contacts: Option<Box<ThriftyCall<M::Request>>>,
+    /// Set only for thrifty calls.
+    selection: Option<Box<ThriftyCall<M::Request>>>,
     deadline: Deadline,
     alarm: Alarm,
     withdrawal: Withdrawal,
-    /// `None` over node streams, which end by themselves when the manager closes.
+    /// `None` for node streams, which fail their requests when the manager closes.
     closing: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     cancel_rest: bool,
 }
 
-/// What a thrifty call needs to contact further nodes.
+/// The state that a thrifty call needs to contact more nodes.
 struct ThriftyCall<Request> {
-    contacts: Contacts,
+    selection: NodeSelection,
     per_node: Option<PerNode<Request>>,
 }
 
-/// How a call ends: with the decision, or without.
+/// The decision of a call, or the reason that it has none.
 type End<T> = Result<T, Undecided>;
 
 impl<M: Decide<Q>, Q> RunningCall<M, Q> {
-    /// Sends the call, unless it is thrifty: then the first poll contacts a quorum.
+    /// Sends the requests. A thrifty call defers this to its first poll.
     fn start(call: QuorumCall<M, Q>) -> Result<Self, QuorumCallError> {
         let error = |cause: Undecided, contacted| {
             QuorumCallError::new(M::DESCRIPTOR.full_name(), cause, 0, Vec::new())
                 .with_contacted(contacted)
         };
-        let QuorumCall { unsent, spec } = call;
-        let Unsent {
+        let QuorumCall { args, spec } = call;
+        let CallArgs {
             configuration,
             mut request,
             mut per_node,
             mut options,
-        } = unsent;
+        } = args;
         let now = Instant::now();
         let deadline = options.deadline(now);
         let cancel_rest = options.cancel_rest;
@@ -194,15 +194,16 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         }
         let size = configuration.size();
         let thrifty = options.thrifty.take();
-        let contacts = thrifty.map(|thrifty| Contacts::new(thrifty, configuration.clone()));
+        let selection = thrifty.map(|thrifty| NodeSelection::new(thrifty, configuration.clone()));
         let mut fan_out = FanOut::new::<M>(configuration, &mut request, options, deadline, now);
-        let mut replies = match M::DESCRIPTOR.streams_replies() {
-            true => Replies::streams_to_come(size, fan_out.reply_limit()),
-            false => Replies::to_come(size),
+        let mut replies = if M::DESCRIPTOR.streams_replies() {
+            Replies::streaming(size, fan_out.reply_limit())
+        } else {
+            Replies::of(size)
         };
         let mut lost = Vec::new();
-        if contacts.is_none() {
-            lost = guard(|| fan_out.contact::<M>(&request, per_node.as_mut(), Contacted::All))
+        if selection.is_none() {
+            lost = guard(|| fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All))
                 .map_err(|panicked| error(panicked.into(), fan_out.contacted()))?;
             replies.skip(lost.len());
             let rest = Outstanding::new(fan_out.len(), &lost);
@@ -217,7 +218,12 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         let nodes = fan_out.configuration();
         let closing = (nodes.transport() == Transport::Grpc)
             .then(|| Box::pin(nodes.tasks().closed().clone().cancelled_owned()));
-        let contacts = contacts.map(|contacts| Box::new(ThriftyCall { contacts, per_node }));
+        let selection = selection.map(|selection| {
+            Box::new(ThriftyCall {
+                selection,
+                per_node,
+            })
+        });
         Ok(Self {
             spec,
             request,
@@ -226,7 +232,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
             nodes: Nodes::new(),
             errors: Vec::new(),
             lost,
-            contacts,
+            selection,
             deadline,
             alarm: deadline.alarm(),
             withdrawal,
@@ -235,15 +241,19 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         })
     }
 
-    /// Contacts further nodes of a thrifty call, and others in place of those that are skipped.
+    /// Contacts more nodes of a thrifty call, and replaces any that `per_node` skips.
     #[cold]
     fn contact(&mut self, mut nodes: Vec<usize>) {
-        let Some(ThriftyCall { contacts, per_node }) = self.contacts.as_deref_mut() else {
+        let Some(ThriftyCall {
+            selection,
+            per_node,
+        }) = self.selection.as_deref_mut()
+        else {
             return;
         };
         while !nodes.is_empty() {
-            contacts.contacted(&nodes);
-            let next = Contacted::At(&nodes);
+            selection.contacted(&nodes);
+            let next = Recipients::At(&nodes);
             let skipped = self
                 .fan_out
                 .contact::<M>(&self.request, per_node.as_mut(), next);
@@ -251,37 +261,38 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
             nodes.clear();
             for node in skipped {
                 self.lost.push(node);
-                // The last round returns what is missing without all of them.
-                nodes = contacts.lost(node, None);
+                // The result of the last iteration accounts for all skipped nodes.
+                nodes = selection.lost(node, None);
             }
         }
     }
 
-    /// Contacts the first nodes of a thrifty call, or those that are left. Returns whether there were any.
+    /// Contacts the initial quorum of a thrifty call, or else all remaining nodes. Returns whether
+    /// there were any.
     fn contact_next(&mut self) -> bool {
-        let contacts = self.contacts.as_deref();
-        let next = contacts.map(|it| it.contacts.next()).unwrap_or_default();
+        let selection = self.selection.as_deref();
+        let next = selection.map(|it| it.selection.next()).unwrap_or_default();
         let any = !next.is_empty();
         self.contact(next);
         any
     }
 
-    /// Whether the call can still be decided.
+    /// Returns whether the call can still be decided.
     fn is_reachable(&self) -> bool {
-        let contacts = self.contacts.as_deref();
-        let rest = contacts.map_or(0, |it| it.contacts.rest().len());
+        let selection = self.selection.as_deref();
+        let rest = selection.map_or(0, |it| it.selection.rest().len());
         let rest = Outstanding::new(self.fan_out.len() + rest, &self.lost);
         M::reachable(&self.spec, &self.replies, &rest)
     }
 
-    /// Handles the outcomes that have arrived. Those that are ready when the deadline passes or the manager closes
-    /// still count, up to the number that one poll handles.
+    /// Processes responses. Those that are ready when the deadline passes or the manager closes
+    /// still count, up to the poll budget.
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End<M::Output>> {
-        let mut turn = Turn::default();
-        let goes_on = loop {
+        let mut budget = PollBudget::default();
+        let must_yield = loop {
             match self.fan_out.poll_next_unpin(cx) {
                 Poll::Ready(Some((node, arrived))) => {
-                    if let Some(end) = self.take(node, arrived, &mut turn) {
+                    if let Some(end) = self.process(node, arrived, &mut budget) {
                         return Poll::Ready(end);
                     }
                 }
@@ -296,7 +307,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
                     Poll::Pending => break false,
                 },
             }
-            if turn.is_over() {
+            if budget.is_exhausted() {
                 break true;
             }
         };
@@ -306,76 +317,76 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
             return Poll::Ready(Err(QuorumCallErrorKind::Closed.into()));
         }
         // On a busy runtime the timer may fire late.
-        if self.alarm.poll_unpin(cx).is_ready() || goes_on && self.deadline.has_passed() {
+        if self.alarm.poll_unpin(cx).is_ready() || must_yield && self.deadline.has_passed() {
             return Poll::Ready(Err(QuorumCallErrorKind::DeadlineExceeded.into()));
         }
         if self.withdrawal.poll_unpin(cx).is_ready() {
             return Poll::Ready(Err(QuorumCallErrorKind::Cancelled.into()));
         }
-        if goes_on {
+        if must_yield {
             cx.waker().wake_by_ref();
         }
         Poll::Pending
     }
 
-    /// Contacts nodes in place of those that are late. Pending if there are none.
+    /// Waits until nodes are late, then sends hedged requests.
     #[inline]
     fn poll_late(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Undecided>> {
-        let Some(thrifty) = self.contacts.as_deref_mut() else {
+        let Some(thrifty) = self.selection.as_deref_mut() else {
             return Poll::Pending;
         };
-        let nodes = ready!(thrifty.contacts.poll_late(cx));
+        let nodes = ready!(thrifty.selection.poll_late(cx));
         let contacted = guard(|| self.contact(nodes));
         Poll::Ready(contacted.map_err(Undecided::from))
     }
 
-    /// Handles what has arrived from a node. Returns the call's end if that ends it.
-    fn take(
+    /// Processes one response. Returns `Some` if it ends the call.
+    fn process(
         &mut self,
         node: NodeId,
-        arrived: Arrived<M::Reply>,
-        turn: &mut Turn,
+        arrived: NodeResponse<M::Reply>,
+        budget: &mut PollBudget,
     ) -> Option<End<M::Output>> {
         let reply = match arrived {
             Ok(Some(reply)) => reply,
             Ok(None) => return self.lose(node, None),
             Err(error) => return self.fail(error),
         };
-        if let Some(thrifty) = &mut self.contacts {
-            thrifty.contacts.replied(node);
+        if let Some(thrifty) = &mut self.selection {
+            thrifty.selection.replied(node);
         }
         let mut bytes = 0;
         if M::DESCRIPTOR.streams_replies() {
             bytes = reply.encoded_len();
-            turn.take(bytes);
+            budget.consume(bytes);
         }
         match self.replies.push(node, reply, bytes) {
             Ok(true) => self.nodes.push(node),
             Ok(false) => {}
-            Err(TooMany(limit)) => {
+            Err(ReplyLimitExceeded(limit)) => {
                 let status = Status::resource_exhausted(format!(
-                    "the call holds too many of the node's replies: the limit is {} replies or {} bytes (reply_limit)",
+                    "too many buffered replies from the node: the limit is {} replies or {} bytes (reply_limit)",
                     limit.replies, limit.bytes
                 ));
-                let error = self.fan_out.give_up(node, status)?;
+                let error = self.fan_out.fail_node(node, status)?;
                 return self.fail(error);
             }
         }
         self.decide()
     }
 
-    /// Runs the quorum function. Returns the call's end if it decides.
+    /// Runs the quorum function. Returns `Some` if it decides or panics.
     fn decide(&mut self) -> Option<End<M::Output>> {
         let decision =
             guard(|| M::decide(Tally::new(&*self.spec, &self.request, &mut self.replies)));
         decision.map_err(Undecided::from).transpose()
     }
 
-    /// Handles a node's error. Returns the call's end if that ends it.
+    /// Processes a node's error. Returns `Some` if it ends the call.
     fn fail(&mut self, error: NodeError) -> Option<End<M::Output>> {
         let (node, code) = (error.node_id(), error.code());
         self.errors.push(error);
-        // At the deadline, and when the manager closes, nodes fail because the call ends.
+        // Errors caused by the deadline or a closed manager must not decide the call.
         if self.replies.fail(node)
             && self.undecided() == QuorumCallErrorKind::Incomplete
             && let Some(end) = self.decide()
@@ -385,12 +396,12 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         self.lose(node, Some(code))
     }
 
-    /// Handles that a node sends no reply any more, after an error with `code` if it failed. Returns the call's end if
-    /// that ends it.
+    /// Records that a node will send no more replies, with `code` if it failed. Returns `Some` if
+    /// that ends the call.
     fn lose(&mut self, node: NodeId, code: Option<Code>) -> Option<End<M::Output>> {
         self.lost.push(node);
-        if let Some(thrifty) = &mut self.contacts {
-            let nodes = thrifty.contacts.lost(node, code);
+        if let Some(thrifty) = &mut self.selection {
+            let nodes = thrifty.selection.lost(node, code);
             if let Err(panicked) = guard(|| self.contact(nodes)) {
                 return Some(Err(panicked.into()));
             }
@@ -398,8 +409,10 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         (!self.is_reachable()).then(|| Err(self.undecided().into()))
     }
 
-    /// Why a call ends when the remaining nodes cannot lead to a decision. The nodes have the deadline, too, and the
-    /// manager ends their connections, so their errors may arrive before the call's own timer fires.
+    /// Returns the error kind for a call that the remaining nodes cannot decide.
+    ///
+    /// A deadline or a closed manager also fails the nodes, and their errors may arrive before the
+    /// call notices the cause itself.
     fn undecided(&self) -> QuorumCallErrorKind {
         if self.fan_out.configuration().tasks().is_closed() {
             return QuorumCallErrorKind::Closed;
@@ -411,10 +424,10 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         QuorumCallErrorKind::Incomplete
     }
 
-    /// The nodes that were contacted, and have neither replied nor failed.
+    /// Returns the contacted nodes that have neither replied nor failed.
     fn unanswered(&self) -> Vec<NodeId> {
-        let contacts = self.contacts.as_deref();
-        let rest = contacts.map(|it| it.contacts.rest()).unwrap_or_default();
+        let selection = self.selection.as_deref();
+        let rest = selection.map(|it| it.selection.rest()).unwrap_or_default();
         let nodes = self.fan_out.configuration();
         let rest = rest.into_iter().map(|index| nodes.node_at(index).id());
         let ended = self.nodes.iter().chain(&self.lost).copied();
@@ -427,14 +440,14 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         match end {
             Ok(value) => {
                 if !self.cancel_rest {
-                    self.fan_out.let_go();
+                    self.fan_out.detach();
                 }
                 Ok((value, std::mem::take(&mut self.nodes)))
             }
             Err(cause) => {
                 let unanswered = self.unanswered();
                 if cause.kind == QuorumCallErrorKind::DeadlineExceeded {
-                    self.errors.extend(self.fan_out.withdraw(None));
+                    self.errors.extend(self.fan_out.cancel_all(None));
                 }
                 let errors = std::mem::take(&mut self.errors);
                 let method = M::DESCRIPTOR.full_name();

@@ -1,4 +1,4 @@
-//! The replies that a quorum function looks at.
+//! The collection of replies that is passed to a quorum function.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
@@ -7,10 +7,10 @@ use gorums_quorum::{NodeSet, QuorumSystem, Universe};
 use crate::client::options::{Held, ReplyLimit};
 use crate::rpc::NodeId;
 
-/// The replies of a call so far, each with the node that sent it, in order of arrival.
+/// The replies of a call so far, with their senders, in arrival order.
 ///
-/// A quorum function inspects them and, when they suffice, moves those that it needs out with one of the `take`
-/// methods. A reply that was taken is gone from the set, so take only when you decide.
+/// A quorum function inspects the replies and, once it has enough, moves its result out with one of
+/// the `take` methods. Taking a reply removes it, so do that only when you decide.
 ///
 /// If a method streams its replies, one node may send any number of them. [`form`](Self::form) and
 /// [`distinct_nodes`](Self::distinct_nodes) count nodes, not replies.
@@ -43,70 +43,66 @@ use crate::rpc::NodeId;
 #[derive(Clone, Debug)]
 pub struct Replies<T> {
     replies: Vec<(NodeId, T)>,
-    /// How many nodes the configuration has.
+    /// The size of the configuration.
     nodes: usize,
-    /// How many of them were not asked.
+    /// The number of nodes that the per-node function skipped.
     skipped: usize,
     /// The nodes on which the call has failed.
     failed: Vec<NodeId>,
-    /// Whether the quorum function runs again when the call fails on another node.
-    heeds_failures: bool,
+    /// Whether the quorum function also runs after each failure.
+    observes_failures: bool,
     /// The number of replies so far, including those that were taken.
     arrived: usize,
     /// The state of each node's stream, if nodes may reply more than once.
     streams: Option<Box<Streams>>,
-    /// Whose replies there are, once somebody has asked for a quorum of them.
+    /// A cache of the senders, built by the first quorum check.
     senders: Option<Box<Senders>>,
-    /// What they were no quorum for when somebody asked last.
+    /// The requirement that the last quorum check did not meet.
     shortage: Option<Shortage>,
 }
 
-/// Why replies were no quorum.
+/// A quorum requirement that the replies did not meet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shortage {
-    /// So many nodes have to reply.
+    /// Replies from this many nodes.
     Nodes(usize),
-    /// The nodes that have replied are no quorum of so many.
+    /// A quorum of a system with this many nodes.
     Quorum(usize),
 }
 
-/// Whose replies there are, as a set of the nodes of a quorum system.
+/// The senders of the replies, as a node set of a quorum system.
 #[derive(Clone, Debug)]
 struct Senders {
     universe: Universe<NodeId>,
     nodes: NodeSet,
-    /// How many of the replies are counted in.
+    /// The number of replies already added to `nodes`.
     counted: usize,
 }
 
-/// The nodes' streams of replies.
+/// The buffer accounting for streamed replies.
 #[derive(Clone, Debug)]
 struct Streams {
     limit: ReplyLimit,
-    /// The size of each reply in bytes, in the same order.
+    /// The size of each reply in bytes, in arrival order.
     sizes: VecDeque<usize>,
-    /// The replies held of each node that has replied.
+    /// The buffer usage of each node that has replied.
     nodes: HashMap<NodeId, Held>,
 }
 
-/// The node has sent more replies than the call may hold.
+/// The error for a node that has exceeded the limit on buffered replies.
 #[derive(Debug)]
-pub(crate) struct TooMany(pub(crate) ReplyLimit);
+pub(crate) struct ReplyLimitExceeded(pub(crate) ReplyLimit);
 
 impl<T> Replies<T> {
-    /// No replies yet of a configuration of `nodes` nodes, for tests of a quorum function.
+    /// Creates an empty collection for a configuration of `nodes` nodes. Use it to test a quorum
+    /// function.
     pub fn of(nodes: usize) -> Self {
-        Self::to_come(nodes)
-    }
-
-    /// The replies of a call to a configuration of `nodes` nodes, of which all are asked; none yet.
-    pub(crate) fn to_come(nodes: usize) -> Self {
         Self {
             replies: Vec::with_capacity(nodes),
             nodes,
             skipped: 0,
             failed: Vec::new(),
-            heeds_failures: false,
+            observes_failures: false,
             arrived: 0,
             streams: None,
             senders: None,
@@ -114,19 +110,20 @@ impl<T> Replies<T> {
         }
     }
 
-    /// The same for a call whose nodes may reply any number of times. `limit` bounds the replies held of each node.
-    pub(crate) fn streams_to_come(nodes: usize, limit: ReplyLimit) -> Self {
+    /// Creates an empty collection for a streaming method. `limit` bounds the buffered replies per
+    /// node.
+    pub(crate) fn streaming(nodes: usize, limit: ReplyLimit) -> Self {
         Self {
             streams: Some(Box::new(Streams {
                 limit,
                 sizes: VecDeque::new(),
                 nodes: HashMap::new(),
             })),
-            ..Self::to_come(nodes)
+            ..Self::of(nodes)
         }
     }
 
-    /// The same replies of a call that has failed on these nodes, for tests of a quorum function.
+    /// Marks `nodes` as failed. Use it to test a quorum function.
     pub fn with_failed(mut self, nodes: impl IntoIterator<Item = impl Into<NodeId>>) -> Self {
         self.failed.extend(nodes.into_iter().map(Into::into));
         let all: HashSet<NodeId> = self.node_ids().chain(self.failed.iter().copied()).collect();
@@ -134,18 +131,18 @@ impl<T> Replies<T> {
         self
     }
 
-    /// Notes that the call has failed on `node`. Returns whether the quorum function is to run for that.
+    /// Records that `node` failed. Returns whether the quorum function should run again.
     pub(crate) fn fail(&mut self, node: NodeId) -> bool {
         self.failed.push(node);
-        self.heeds_failures
+        self.observes_failures
     }
 
-    /// The nodes on which the call has failed, in the order in which it did. With streams of replies, they may have replied
-    /// before.
+    /// Returns the failed nodes, in order of failure. A streaming node may have replied before it
+    /// failed.
     ///
-    /// A quorum function runs after each reply. One that has asked for the failed nodes also runs after each further
-    /// failure in the same call, so that it can decide without waiting for the rest. [`latest`](Self::latest) is then an
-    /// earlier reply.
+    /// A quorum function normally runs only after a reply. Once it has called this method, it also
+    /// runs after each later failure in the same call, so that it can decide early. In that case,
+    /// [`latest`](Self::latest) returns a reply that the function has already seen.
     ///
     /// ```
     /// use gorums_runtime::{NodeId, Replies};
@@ -155,10 +152,10 @@ impl<T> Replies<T> {
     ///     let granted = replies.messages().filter(|granted| **granted).count();
     ///     let lost = replies.len() - granted + replies.failed().len();
     ///     let majority = replies.asked() / 2 + 1;
-    ///     match granted >= majority {
-    ///         true => Some(true),
-    ///         false => (replies.asked() - lost < majority).then_some(false),
+    ///     if granted >= majority {
+    ///         return Some(true);
     ///     }
+    ///     (replies.asked() - lost < majority).then_some(false)
     /// }
     ///
     /// let mut replies = Replies::of(3);
@@ -167,35 +164,37 @@ impl<T> Replies<T> {
     /// assert_eq!(lock_qf(&mut replies.with_failed([3])), Some(false));
     /// ```
     pub fn failed(&mut self) -> &[NodeId] {
-        self.heeds_failures = true;
+        self.observes_failures = true;
         &self.failed
     }
 
-    /// Notes that `nodes` more nodes are skipped.
+    /// Records that `nodes` more nodes were skipped.
     pub(crate) fn skip(&mut self, nodes: usize) {
         self.skipped += nodes;
     }
 
-    /// How many nodes are asked: those of the configuration that are not [skipped](Self::skipped).
+    /// Returns the number of nodes in the configuration that were not [skipped](Self::skipped).
     pub fn asked(&self) -> usize {
         self.nodes - self.skipped
     }
 
-    /// How many nodes of the configuration are skipped, because the call has no request for them.
+    /// Returns the number of nodes for which the per-node function returned no request.
     pub fn skipped(&self) -> usize {
         self.skipped
     }
 
-    /// Whether the replies come from more than half of the configuration's nodes, skipped ones included. A node counts
-    /// once, whatever it sends.
+    /// Returns whether the replies come from more than half of the configuration's nodes.
     ///
-    /// It follows a configuration whose nodes change; see [`form`](Self::form) for other quorums.
+    /// Skipped nodes count towards the total, and each sender counts once. The total is that of the
+    /// call's own configuration, so it follows membership changes. See [`form`](Self::form) for
+    /// other quorums.
     pub fn is_majority(&self) -> bool {
         self.distinct_nodes() > self.nodes / 2
     }
 
-    /// Whether the replies come from a quorum of `system`. A node counts once, whatever it sends; one that the system
-    /// does not have does not count.
+    /// Returns whether the replies form a quorum of `system`.
+    ///
+    /// Each sender counts once. Senders outside the system are ignored.
     ///
     /// ```
     /// use gorums_runtime::quorum::Quorums;
@@ -209,21 +208,25 @@ impl<T> Replies<T> {
     /// assert!(replies.form(&rows));
     /// # Ok::<(), gorums_runtime::quorum::QuorumError>(())
     /// ```
+    #[doc(alias = "is_quorum")]
     pub fn form(&mut self, system: &(impl QuorumSystem<Node = NodeId> + ?Sized)) -> bool {
         let universe = system.universe();
         let is_quorum = system.is_quorum(self.senders(universe));
-        // Not if the function has taken replies out.
+        // If replies were taken, the nodes that replied may still be a quorum.
         let is_short = !is_quorum && self.replies.len() == self.arrived;
         self.shortage = is_short.then(|| Shortage::Quorum(universe.len()));
         is_quorum
     }
 
-    /// The key of the latest reply, if the nodes that agree on it are a quorum of `system`: those whose latest reply has an
-    /// equal key. The key is a digest, for example, or a value and its ballot: all that the result is made of, or a liar
-    /// could agree on the key and send another value.
+    /// Returns the key of the latest reply if a quorum of `system` agrees on it.
     ///
-    /// `f + 1` equal replies have one of a correct node if `f` nodes are Byzantine, and `2f + 1` have most. A node counts
-    /// once, whatever it sends. Call it in the quorum function, which runs after each reply, so that it looks at each key.
+    /// A node agrees if its own latest reply has an equal key. The key, such as a digest or a value
+    /// with its ballot, must cover the whole result. Otherwise, a Byzantine node could match the
+    /// key and send a different value.
+    ///
+    /// With `f` Byzantine nodes, `f + 1` equal replies include one from a correct node, and `2f +
+    /// 1` include a correct majority. Call this method on every run of the quorum function, so that
+    /// every key is checked.
     ///
     /// ```
     /// use gorums_runtime::quorum::Quorums;
@@ -257,7 +260,7 @@ impl<T> Replies<T> {
         system.is_quorum(&agreeing).then_some(agreed)
     }
 
-    /// Whose replies there are. Only those that have come since the last time are looked at.
+    /// Returns the set of senders, updating the cache with any new replies.
     pub(crate) fn senders(&mut self, universe: &Universe<NodeId>) -> &NodeSet {
         let is_of = |it: &Senders| it.universe.is(universe) || it.universe == *universe;
         let senders = self.senders.take().filter(|senders| is_of(senders));
@@ -276,14 +279,19 @@ impl<T> Replies<T> {
         &self.senders.insert(senders).nodes
     }
 
-    /// Adds a reply of `bytes` bytes. Returns whether it is its node's first.
-    pub(crate) fn push(&mut self, node: NodeId, reply: T, bytes: usize) -> Result<bool, TooMany> {
+    /// Adds a reply of `bytes` bytes. Returns whether it is the node's first reply.
+    pub(crate) fn push(
+        &mut self,
+        node: NodeId,
+        reply: T,
+        bytes: usize,
+    ) -> Result<bool, ReplyLimitExceeded> {
         let mut is_first = true;
         if let Some(streams) = &mut self.streams {
             let before = streams.nodes.len();
             let held = streams.nodes.entry(node).or_default();
             if !streams.limit.admits(held, bytes) {
-                return Err(TooMany(streams.limit));
+                return Err(ReplyLimitExceeded(streams.limit));
             }
             held.add(bytes);
             streams.sizes.push_back(bytes);
@@ -294,7 +302,7 @@ impl<T> Replies<T> {
         Ok(is_first)
     }
 
-    /// How many nodes have replied, including those whose replies were taken.
+    /// Returns the number of nodes that have replied, including those whose replies were taken.
     pub(crate) fn replied(&self) -> usize {
         match &self.streams {
             Some(streams) => streams.nodes.len(),
@@ -302,29 +310,30 @@ impl<T> Replies<T> {
         }
     }
 
-    /// Whether at least so many nodes have replied.
-    pub(crate) fn are_of(&mut self, nodes: usize) -> bool {
+    /// Returns whether at least `nodes` nodes have replied.
+    pub(crate) fn reaches_threshold(&mut self, nodes: usize) -> bool {
         let suffices = self.replied() >= nodes;
         self.shortage = (!suffices).then_some(Shortage::Nodes(nodes));
         suffices
     }
 
-    /// Why the replies were no quorum when somebody asked last.
+    /// Returns the requirement that the last quorum check did not meet.
     pub(crate) fn shortage(&self) -> Option<Shortage> {
         self.shortage
     }
 
-    /// The number of replies so far, including those that were taken.
+    /// Returns the number of replies so far, including those that were taken.
     pub(crate) fn arrived(&self) -> usize {
         self.arrived
     }
 
-    /// How many replies there are.
+    /// Returns the number of replies.
     pub fn len(&self) -> usize {
         self.replies.len()
     }
 
-    /// How many different nodes sent the replies. Quorums are counted by this.
+    /// Returns the number of distinct senders. Use this instead of [`len`](Self::len) to count a
+    /// quorum.
     pub fn distinct_nodes(&self) -> usize {
         match &self.streams {
             Some(streams) if self.replies.len() == self.arrived => streams.nodes.len(),
@@ -332,27 +341,27 @@ impl<T> Replies<T> {
         }
     }
 
-    /// Whether there is no reply.
+    /// Returns whether there are no replies.
     pub fn is_empty(&self) -> bool {
         self.replies.is_empty()
     }
 
-    /// The replies with their nodes, in order of arrival.
+    /// Iterates over the senders and their replies, in arrival order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (NodeId, &T)> + ExactSizeIterator {
         self.replies.iter().map(|(node, reply)| (*node, reply))
     }
 
-    /// The replies without their nodes, in order of arrival.
+    /// Iterates over the replies, in arrival order.
     pub fn messages(&self) -> impl DoubleEndedIterator<Item = &T> + ExactSizeIterator {
         self.replies.iter().map(|(_, reply)| reply)
     }
 
-    /// The nodes that replied, in order of arrival.
+    /// Iterates over the senders, in arrival order.
     pub fn node_ids(&self) -> impl DoubleEndedIterator<Item = NodeId> + ExactSizeIterator {
         self.replies.iter().map(|(node, _)| *node)
     }
 
-    /// The reply of `node`, the latest if it sent several.
+    /// Returns the latest reply from `node`.
     pub fn get(&self, node: NodeId) -> Option<&T> {
         self.iter()
             .rev()
@@ -360,41 +369,41 @@ impl<T> Replies<T> {
             .map(|(_, reply)| reply)
     }
 
-    /// The reply that arrived last, which is the reason for the present call of the quorum function.
+    /// Returns the most recent reply and its sender.
     pub fn latest(&self) -> Option<(NodeId, &T)> {
         self.iter().next_back()
     }
 
-    /// Moves the reply of `node` out, the latest if it sent several.
+    /// Removes and returns the latest reply from `node`.
     pub fn take(&mut self, node: NodeId) -> Option<T> {
         let at = self.replies.iter().rposition(|(from, _)| *from == node)?;
         Some(self.remove(at))
     }
 
-    /// Moves the reply that arrived first out.
+    /// Removes and returns the oldest reply.
     pub fn take_first(&mut self) -> Option<T> {
         (!self.is_empty()).then(|| self.remove(0))
     }
 
-    /// Moves the reply that arrived last out.
+    /// Removes and returns the most recent reply.
     pub fn take_latest(&mut self) -> Option<T> {
         let last = self.len().checked_sub(1)?;
         Some(self.remove(last))
     }
 
-    /// Moves the reply with the greatest key out; of several, the one that arrived last.
+    /// Removes and returns the reply with the maximum key. On a tie, the most recent reply wins.
     pub fn take_max_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) -> Option<T> {
         let at = (0..self.len()).max_by_key(|&at| key(&self.replies[at].1))?;
         Some(self.remove(at))
     }
 
-    /// Moves the reply with the least key out; of several, the one that arrived first.
+    /// Removes and returns the reply with the minimum key. On a tie, the oldest reply wins.
     pub fn take_min_by_key<K: Ord>(&mut self, mut key: impl FnMut(&T) -> K) -> Option<T> {
         let at = (0..self.len()).min_by_key(|&at| key(&self.replies[at].1))?;
         Some(self.remove(at))
     }
 
-    /// Moves all replies out, in order of arrival.
+    /// Removes and returns all replies, in arrival order.
     pub fn take_all(&mut self) -> Vec<(NodeId, T)> {
         self.senders = None;
         if let Some(streams) = &mut self.streams {
@@ -420,7 +429,7 @@ impl<T> Replies<T> {
     }
 }
 
-/// The same replies of the same nodes, in the same order.
+/// Compares the replies, their senders and their order.
 impl<T: PartialEq> PartialEq for Replies<T> {
     fn eq(&self, other: &Self) -> bool {
         self.replies == other.replies
@@ -429,14 +438,14 @@ impl<T: PartialEq> PartialEq for Replies<T> {
 
 impl<T: Eq> Eq for Replies<T> {}
 
-/// No replies.
 impl<T> Default for Replies<T> {
     fn default() -> Self {
-        Self::to_come(0)
+        Self::of(0)
     }
 }
 
-/// Replies in the iterator's order, of a configuration that has only these nodes, for tests of a quorum function.
+/// Collects replies for a configuration that consists of their senders. Use it to test a quorum
+/// function.
 impl<T> FromIterator<(NodeId, T)> for Replies<T> {
     fn from_iter<I: IntoIterator<Item = (NodeId, T)>>(replies: I) -> Self {
         let mut all = Self::default();
@@ -445,7 +454,7 @@ impl<T> FromIterator<(NodeId, T)> for Replies<T> {
     }
 }
 
-/// Adds replies as the latest ones.
+/// Appends replies as if they had just arrived.
 impl<T> Extend<(NodeId, T)> for Replies<T> {
     fn extend<I: IntoIterator<Item = (NodeId, T)>>(&mut self, replies: I) {
         for (node, reply) in replies {
@@ -472,7 +481,7 @@ mod tests {
     }
 
     #[test]
-    fn replies_keep_the_order_of_arrival_when_one_is_taken() {
+    fn take_preserves_arrival_order() {
         let mut replies = replies(&[10, 30, 20]);
         assert_eq!(replies.take(NodeId::new(1)), Some(10));
         assert_eq!(replies.messages().copied().collect::<Vec<_>>(), [30, 20]);
@@ -483,14 +492,14 @@ mod tests {
     }
 
     #[test]
-    fn the_latest_of_equal_maxima_and_the_first_of_equal_minima_are_taken() {
+    fn ties_take_latest_max_and_oldest_min() {
         let all = Replies::from_iter([(NodeId::new(1), ("a", 1)), (NodeId::new(2), ("b", 1))]);
         assert_eq!(all.clone().take_max_by_key(|reply| reply.1), Some(("b", 1)));
         assert_eq!(all.clone().take_min_by_key(|reply| reply.1), Some(("a", 1)));
     }
 
     #[test]
-    fn the_latest_reply_of_a_node_that_sent_several_is_its_reply() {
+    fn lookup_by_node_returns_its_latest_reply() {
         let mut all = Replies::from_iter([(NodeId::new(1), 1), (NodeId::new(1), 2)]);
         assert_eq!(all.get(NodeId::new(1)), Some(&2));
         assert_eq!(all.take(NodeId::new(1)), Some(2));
@@ -498,7 +507,7 @@ mod tests {
     }
 
     #[test]
-    fn one_node_of_many_replies_is_one_node() {
+    fn repeated_sender_counts_once() {
         let mut all = Replies::from_iter([1, 2, 1, 1].map(|node| (NodeId::new(node), node)));
         assert_eq!((all.len(), all.distinct_nodes()), (4, 2));
         all.take(NodeId::new(2));
@@ -506,13 +515,13 @@ mod tests {
     }
 
     #[test]
-    fn each_node_has_room_of_its_own_and_what_is_taken_makes_room() {
+    fn reply_limit_is_per_node_and_take_frees_capacity() {
         let limit = ReplyLimit {
             replies: 2,
             bytes: 100,
         };
         let (bad, good) = (NodeId::new(1), NodeId::new(2));
-        let mut replies = Replies::streams_to_come(3, limit);
+        let mut replies = Replies::streaming(3, limit);
         let push = |replies: &mut Replies<_>, node, bytes| replies.push(node, bytes, bytes).ok();
         assert_eq!(push(&mut replies, bad, 10), Some(true));
         assert_eq!(push(&mut replies, bad, 20), Some(false));
@@ -529,7 +538,7 @@ mod tests {
     }
 
     #[test]
-    fn a_majority_is_of_all_nodes_skipped_ones_included() {
+    fn majority_counts_skipped_nodes() {
         let mut replies = Replies::of(4);
         replies.extend([1, 1, 1, 2].map(|node| (NodeId::new(node), ())));
         assert!(!replies.is_majority());
@@ -541,7 +550,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_is_of_the_replies_that_are_there() {
+    fn taken_replies_do_not_count_towards_a_quorum() {
         let majority = Quorums::majority([1, 2, 3].map(NodeId::new));
         let mut replies = Replies::from_iter([1, 1, 4].map(|node| (NodeId::new(node), node)));
         assert!(!replies.form(&majority));
@@ -557,7 +566,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_agree_by_their_latest_replies() {
+    fn agreement_uses_each_nodes_latest_reply() {
         let majority = Quorums::majority([1, 2, 3].map(NodeId::new));
         let mut replies = Replies::default();
         assert_eq!(replies.agree(&majority, |reply| *reply), None);
@@ -570,7 +579,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_can_be_taken_from_no_replies() {
+    fn take_from_empty_returns_none() {
         let mut none = Replies::<u32>::default();
         assert!(none.is_empty());
         assert_eq!(none.latest(), None);
@@ -582,7 +591,7 @@ mod tests {
     }
 
     #[test]
-    fn first_latest_and_all_are_taken_in_order_of_arrival() {
+    fn take_methods_follow_arrival_order() {
         let mut all = replies(&[1, 2, 3, 4]);
         assert_eq!(all.latest(), Some((NodeId::new(4), &4)));
         assert_eq!(all.take_first(), Some(1));

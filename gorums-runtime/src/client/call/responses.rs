@@ -1,4 +1,4 @@
-//! The outcomes of a call, one by one.
+//! Calls that yield each node's response as a stream.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -9,10 +9,10 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use super::aggregate::AggregateCall;
-use super::poll_budget::Turn;
+use super::poll_budget::PollBudget;
 use super::replies::Replies;
-use super::stub::Unsent;
-use crate::client::fan_out::{Contacted, FanOut};
+use super::stub::CallArgs;
+use crate::client::fan_out::{FanOut, Recipients};
 use crate::client::nested::Withdrawal;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
@@ -20,15 +20,16 @@ use crate::observe::telemetry::CallSpan;
 use crate::rpc::{Alarm, CallOutcome, Deadline, Method, NodeId};
 use crate::util::{debug_fields, guard};
 
-/// Each node's reply or error in order of arrival: a stream that ends when every node has answered or failed.
+/// A stream of each node's reply or error, in arrival order.
 ///
-/// The call starts when the stream is first polled. When its deadline passes, the nodes that have not answered fail
-/// with `DeadlineExceeded`. Skipped nodes do not appear. If the function that makes each node's request panics, nothing
-/// is sent, and every node fails with `Internal` and the panic's message. If a handler makes the call, and its own caller gives
-/// up, the nodes that have not answered fail with `Cancelled`.
+/// The call starts when the stream is first polled, and ends when every node has replied or failed.
+/// Skipped nodes do not appear.
 ///
-/// [`StreamExt`] has adapters for the stream. They also take it by reference, so that you can let the call go
-/// afterwards:
+/// Pending nodes fail with `DeadlineExceeded` when the deadline passes, and with `Cancelled` when
+/// the parent of a nested call is cancelled. If the per-node function panics, every node fails with
+/// `Internal` and the panic message.
+///
+/// Use [`StreamExt::by_ref`] to apply adapters and still detach the remaining requests afterwards:
 ///
 /// ```no_run
 /// # use gorums_runtime::{AggregateCall, Method, NodeId};
@@ -52,42 +53,41 @@ use crate::util::{debug_fields, guard};
 ///
 /// # Panics
 ///
-/// When a call with a timeout is polled outside of a tokio runtime.
+/// Panics if a call with a timeout is polled outside a tokio runtime.
 ///
 /// # Cancel safety
 ///
-/// The stream may be polled, left and polled again. Dropping it withdraws the call from the nodes that have not
-/// answered; see [`let_go`](Self::let_go).
+/// Waiting for the next item is cancel safe. Dropping the stream cancels the pending requests; use
+/// [`let_go`](Self::let_go) to keep them running.
 #[must_use = "a call does nothing until its stream is polled"]
 pub struct Responses<M: Method>(ResponsesState<M>);
 
 #[expect(
     clippy::large_enum_variant,
-    reason = "to box what runs would be one more allocation for each call"
+    reason = "boxing the running state would add an allocation to every call"
 )]
 enum ResponsesState<M: Method> {
     Ready(Option<Box<AggregateCall<M>>>),
     RunningResponses(RunningResponses<M>),
-    /// The call is over, and these errors have not been returned yet.
-    Over(Vec<NodeError>),
+    /// The call has finished, and these errors have not been yielded yet.
+    Finished(Vec<NodeError>),
 }
 
 struct RunningResponses<M: Method> {
     fan_out: FanOut<M::Reply>,
     alarm: Alarm,
     deadline: Deadline,
-    /// Ready when a handler makes the call and serves nobody any more.
     withdrawal: Withdrawal,
     /// Whether a node failed because of the deadline.
     late: bool,
-    turn: Turn,
+    budget: PollBudget,
     span: CallSpan,
 }
 
 /// A node's reply or error.
 type Response<R> = (NodeId, Result<R, NodeError>);
 
-/// The next item of a running call. Errors are those that are left to return when the call is over.
+/// The next item of a running call, or the errors of the pending nodes if the call was aborted.
 type Next<R> = Result<Option<Response<R>>, Vec<NodeError>>;
 
 impl<M: Method> Responses<M> {
@@ -95,23 +95,23 @@ impl<M: Method> Responses<M> {
         Self(ResponsesState::Ready(Some(Box::new(call))))
     }
 
-    /// The replies alone.
+    /// Filters out errors, leaving only successful replies.
     pub fn ignore_errors(self) -> SuccessfulResponses<M> {
         SuccessfulResponses(self)
     }
 
-    /// The first `n` replies and errors, or fewer if there are no more nodes. The nodes that have not answered by
-    /// then go on, as they do after a decision.
+    /// Collects up to `n` replies and errors. The pending requests continue in the background.
     pub async fn collect_n(mut self, n: usize) -> Vec<(NodeId, Result<M::Reply, NodeError>)> {
         let outcomes = self.by_ref().take(n).collect().await;
         self.let_go();
         outcomes
     }
 
-    /// Lets the nodes that have not answered go on with the call, as they do after a decision.
+    /// Lets the pending requests continue in the background, as after a decided quorum call.
+    #[doc(alias = "detach")]
     pub fn let_go(self) {
         if let ResponsesState::RunningResponses(mut running) = self.0 {
-            running.fan_out.let_go();
+            running.fan_out.detach();
             running.end(CallOutcome::Decided);
         }
     }
@@ -122,9 +122,9 @@ impl<M: Method> RunningResponses<M> {
     ///
     /// # Errors
     ///
-    /// Every node's error when the requests could not be made.
+    /// Returns an error for every node if the per-node function panics.
     fn start(call: AggregateCall<M>) -> Result<Self, Vec<NodeError>> {
-        let Unsent {
+        let CallArgs {
             configuration,
             mut request,
             mut per_node,
@@ -148,7 +148,7 @@ impl<M: Method> RunningResponses<M> {
         let start = || {
             let mut fan_out =
                 FanOut::new::<M>(configuration.clone(), &mut request, options, deadline, now);
-            fan_out.contact::<M>(&request, per_node.as_mut(), Contacted::All);
+            fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All);
             fan_out
         };
         let fan_out = guard(|| span.in_scope(start));
@@ -165,15 +165,14 @@ impl<M: Method> RunningResponses<M> {
             deadline,
             withdrawal,
             late: false,
-            turn: Turn::default(),
+            budget: PollBudget::default(),
             span,
         })
     }
 
-    /// Handles the outcomes that have arrived. Those that are ready when the deadline passes still count. After that,
-    /// only the errors of the late nodes are left.
+    /// Polls for the next response. Responses that are ready when the deadline passes still count.
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Next<M::Reply>> {
-        if self.turn.is_over() {
+        if self.budget.is_exhausted() {
             // On a busy runtime the timer may fire late.
             return match self.deadline.has_passed() {
                 true => Poll::Ready(Err(self.end_late())),
@@ -185,9 +184,10 @@ impl<M: Method> RunningResponses<M> {
         }
         while let Poll::Ready(next) = self.span.in_scope(|| self.fan_out.poll_next_unpin(cx)) {
             let Some((node, arrived)) = next else {
-                self.end(match self.late {
-                    true => CallOutcome::DeadlineExceeded,
-                    false => CallOutcome::Answered,
+                self.end(if self.late {
+                    CallOutcome::DeadlineExceeded
+                } else {
+                    CallOutcome::Answered
                 });
                 return Poll::Ready(Ok(None));
             };
@@ -197,18 +197,18 @@ impl<M: Method> RunningResponses<M> {
             if M::DESCRIPTOR.streams_replies()
                 && let Ok(reply) = &outcome
             {
-                self.turn.take(reply.encoded_len());
+                self.budget.consume(reply.encoded_len());
             }
-            // The nodes have the deadline, too: their errors may arrive before the timer fires.
+            // Servers enforce the deadline too, so their errors may arrive before the timer fires.
             let late = |error: &NodeError| error.code() == Code::DeadlineExceeded;
             self.late |= outcome.as_ref().is_err_and(late) && self.deadline.has_passed();
             return Poll::Ready(Ok(Some((node, outcome))));
         }
-        self.turn = Turn::default();
+        self.budget = PollBudget::default();
         if self.withdrawal.poll_unpin(cx).is_ready() {
             let given_up = self
                 .span
-                .in_scope(|| self.fan_out.withdraw(Some(&Withdrawal::status())));
+                .in_scope(|| self.fan_out.cancel_all(Some(&Withdrawal::status())));
             self.end(CallOutcome::Cancelled);
             return Poll::Ready(Err(given_up));
         }
@@ -221,15 +221,15 @@ impl<M: Method> RunningResponses<M> {
         self.span.end(outcome);
     }
 
-    /// Withdraws the call because its deadline has passed. Returns the errors of the nodes that are late.
+    /// Cancels the call at its deadline and returns the errors of the pending nodes.
     fn end_late(&mut self) -> Vec<NodeError> {
-        let late = self.span.in_scope(|| self.fan_out.withdraw(None));
+        let late = self.span.in_scope(|| self.fan_out.cancel_all(None));
         self.end(CallOutcome::DeadlineExceeded);
         late
     }
 }
 
-// Nothing is pinned in place: what needs a stable address is boxed.
+// No field is structurally pinned.
 impl<M: Method> Unpin for Responses<M> {}
 
 impl<M: Method> Stream for Responses<M> {
@@ -254,25 +254,25 @@ impl<M: Method> Stream for Responses<M> {
                     Ok(next) => return Poll::Ready(next),
                     Err(errors) => errors,
                 },
-                ResponsesState::Over(errors) => {
+                ResponsesState::Finished(errors) => {
                     let next = errors.pop();
                     return Poll::Ready(next.map(|error| (error.node_id(), Err(error))));
                 }
             };
-            self.0 = ResponsesState::Over(errors);
+            self.0 = ResponsesState::Finished(errors);
         }
     }
 }
 
 debug_fields!([M: Method] Responses<M>, |_| (M::DESCRIPTOR.full_name()));
 
-/// Each node's reply in order of arrival. [`Responses::ignore_errors`] creates it.
+/// A stream of successful replies, in arrival order. Created by [`Responses::ignore_errors`].
 #[must_use = "a call does nothing until its stream is polled"]
 pub struct SuccessfulResponses<M: Method>(Responses<M>);
 
 impl<M: Method> SuccessfulResponses<M> {
-    /// The first `n` replies, or fewer if the other nodes fail. The nodes that have not answered by then go on, as
-    /// they do after a decision.
+    /// Collects `n` replies, or fewer if the other nodes fail. The pending requests continue in the
+    /// background.
     pub async fn collect_n(mut self, n: usize) -> Replies<M::Reply> {
         let replies: Vec<_> = self.by_ref().take(n).collect().await;
         self.0.let_go();

@@ -11,10 +11,10 @@ use futures::{FutureExt, Stream, StreamExt};
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::not_a_future::no_future;
+use super::not_a_future::not_a_future;
 use super::stub::NodeCaller;
 use super::task::CallTask;
-use crate::client::fan_out::{Called, Watched};
+use crate::client::fan_out::{CallObserver, Called};
 use crate::client::grpc::{EncodedRequest, upload};
 use crate::client::nested::{KeptTurn, Withdrawal};
 use crate::client::node::Node;
@@ -27,34 +27,33 @@ use crate::rpc::{AnyMessage, CallOutcome, Deadline, Envelope, Method, Transport,
 use crate::util::{Mutex, Panicked, debug_fields};
 use crate::wire::{CallNumber, Head};
 
-/// A call to one node that has not started: set it up, then await it.
+/// A call to one node that has not started. Configure it, then await it.
 ///
-/// The call starts when it is first polled, and ends with the node's reply, or with a [`NodeError`] when the node fails
-/// or is removed, the deadline passes or the manager closes. It owns what it needs: it can be spawned, stored, raced
-/// and joined.
+/// The call starts when it is first polled and completes with the node's reply. It fails with a
+/// [`NodeError`] if the node fails or is removed, the deadline passes or the manager closes. A call
+/// borrows nothing, so it can be spawned, stored, raced and joined.
 ///
 /// # Panics
 ///
-/// When a call with a timeout is polled outside of a tokio runtime.
+/// Panics if a call with a timeout is polled outside a tokio runtime.
 ///
 /// # Cancel safety
 ///
-/// Dropping a call before it has ended withdraws it: the server sees the cancellation, unless it has handled the
-/// request already.
+/// Dropping an unfinished call cancels it. The server may already have handled the request.
 #[must_use = "a call does nothing until it is awaited"]
 pub struct NodeCall<M: Method> {
     node: Node,
     request: M::Request,
-    /// What is sent in place of `request` if the method takes a stream. In a lock only because a stream is not `Sync`, and
-    /// calls are.
-    stream: Option<Requests>,
+    /// Replaces `request` for a client-streaming method. The mutex only makes the call `Sync`.
+    stream: Option<RequestStream>,
     options: CallOptions,
 }
 
-type Requests = Mutex<BoxStream<'static, AnyMessage>>;
+type RequestStream = Mutex<BoxStream<'static, AnyMessage>>;
 
 impl<M: Method> NodeCall<M> {
-    /// A call of `request` on the node of `caller`. For generated code.
+    /// Creates a call to the node of `caller`. Used by generated code.
+    #[doc(hidden)]
     pub fn new(caller: &NodeCaller, request: M::Request) -> Self {
         Self {
             node: caller.as_node().clone(),
@@ -64,9 +63,11 @@ impl<M: Method> NodeCall<M> {
         }
     }
 
-    /// A call whose method takes a stream of requests. For generated code.
+    /// Creates a client-streaming call. Used by generated code.
     ///
-    /// It uses plain gRPC and a connection of its own, so that it holds no other calls up. Interceptors see an empty request.
+    /// The call uses plain gRPC on a separate connection, so that it does not delay other calls.
+    /// Interceptors see an empty request.
+    #[doc(hidden)]
     pub fn upload(
         caller: &NodeCaller,
         requests: impl Stream<Item = M::Request> + Send + 'static,
@@ -79,11 +80,10 @@ impl<M: Method> NodeCall<M> {
 
     option_methods!(options);
 
-    /// Sends the call now, and returns a handle to await, ask or detach. The call goes on while the handle is not
-    /// polled.
+    /// Starts the call in a background task and returns a handle to its reply.
     ///
-    /// Over node streams, the node receives calls in the order in which they were started. Entries of a log, for
-    /// example, can thus be sent to a follower one after the other without a wait for each reply:
+    /// Over node streams, the node receives calls in the order in which they were started. For
+    /// example, a leader can pipeline log entries to a follower:
     ///
     /// ```no_run
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -107,11 +107,11 @@ impl<M: Method> NodeCall<M> {
         NodeCallHandle { node, task }
     }
 
-    /// Sends the call now, in the order of [`start`](Self::start), and returns a future of its reply.
+    /// Starts the call without a task and returns a future for its reply.
     ///
-    /// It costs no task, so it is the faster one for many calls on their way at once. But the call goes on only while the
-    /// future is polled: over plain gRPC, its request may not leave before, and on both transports its deadline and its
-    /// interceptors wait for that.
+    /// Calls are ordered as with [`start`](Self::start), and cost less when many are in flight.
+    /// However, the call makes progress only while the future is polled. This applies to its
+    /// deadline and interceptors and, over plain gRPC, to sending the request.
     ///
     /// ```no_run
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -155,10 +155,11 @@ impl<M: Method> NodeCall<M> {
             started: sent,
         };
         let id = std::iter::once(node.id());
-        let watched =
-            span.in_scope(|| Watched::start::<M>(called, id, &mut request, &mut options, deadline));
-        let mut watched = match watched {
-            Ok(watched) => watched,
+        let observer = span.in_scope(|| {
+            CallObserver::start::<M>(called, id, &mut request, &mut options, deadline)
+        });
+        let mut observer = match observer {
+            Ok(observer) => observer,
             Err(refusal) => {
                 let error = node.info().error(refusal);
                 span.end((&error).into());
@@ -179,20 +180,21 @@ impl<M: Method> NodeCall<M> {
                 true => {
                     Either::Left(exchange_on_stream::<M>(&node, number, &request, &envelope))
                 }
-                // In place, it would make all calls several times as large.
+                // Boxed, because this future would make every call several times larger.
                 false => Either::Right(exchange::<M>(&node, stream, &request, &envelope).boxed()),
             });
             let mut alarm = deadline.alarm();
-            // `tokio::select!` would not send the request in a task that has used its turn up, and later calls would
-            // overtake this one.
+            // `tokio::select!` yields without sending the request if the task's cooperative budget
+            // is exhausted, which would let later calls overtake this one.
             poll_fn(|cx| {
                 if let Poll::Ready(outcome) = span.in_scope(|| call.as_mut().poll(cx)) {
                     return Poll::Ready(outcome);
                 }
                 if alarm.poll_unpin(cx).is_ready() {
-                    return Poll::Ready(Err(match is_on_stream {
-                        true => node.stream().late(number, sent),
-                        false => node.link().late(),
+                    return Poll::Ready(Err(if is_on_stream {
+                        node.stream().late(number, sent)
+                    } else {
+                        node.link().late()
                     }));
                 }
                 let withdrawn = withdrawal.poll_unpin(cx);
@@ -203,10 +205,10 @@ impl<M: Method> NodeCall<M> {
         let outcome = span.in_scope(|| {
             let mut outcome = match is_upload {
                 false => node.observe(sent, outcome),
-                // How long it takes says nothing about the node.
+                // The duration of an upload is not a latency sample.
                 true => outcome.map_err(|status| node.info().fail(sent, status)),
             };
-            if let Err(rejection) = watched.node(node.id(), outcome.as_mut().map_err(|it| &*it)) {
+            if let Err(rejection) = observer.node(node.id(), outcome.as_mut().map_err(|it| &*it)) {
                 outcome = Err(rejection);
             }
             outcome.map_err(|status| node.info().error(status))
@@ -215,16 +217,16 @@ impl<M: Method> NodeCall<M> {
             Ok(_) => CallOutcome::Answered,
             Err(error) => error.into(),
         };
-        span.in_scope(|| watched.end(ended));
+        span.in_scope(|| observer.end(ended));
         span.end(ended);
         outcome
     }
 }
 
-/// Sends the request, or the stream of them, over plain gRPC, and waits for the reply.
+/// Sends the request or request stream over plain gRPC and waits for the reply.
 async fn exchange<M: Method>(
     node: &Node,
-    stream: Option<Requests>,
+    stream: Option<RequestStream>,
     request: &M::Request,
     envelope: &Envelope,
 ) -> Result<M::Reply, Status> {
@@ -237,7 +239,7 @@ async fn exchange<M: Method>(
         };
         decode(upload(node.channel(), requests.into_inner(), envelope, options).await?)
     };
-    // Node streams end by themselves.
+    // Unlike a node stream, a plain RPC does not fail by itself when the node closes.
     let outcome = node.tasks().closed().run_until_cancelled(exchange).await;
     outcome.unwrap_or_else(|| Err(node.info().ended()))
 }
@@ -251,7 +253,7 @@ impl<M: Method> IntoFuture for NodeCall<M> {
     }
 }
 
-no_future!(NodeCall<M>, M: Method);
+not_a_future!(NodeCall<M>, M: Method);
 
 debug_fields!([M: Method] NodeCall<M>, |it| {
     method: M::DESCRIPTOR.full_name(),
@@ -275,32 +277,34 @@ impl<M: Method> Future for NodeCallFuture<M> {
 
 debug_fields!([M: Method] NodeCallFuture<M>, |_| (M::DESCRIPTOR.full_name()));
 
-/// The handle of a call to one node that has been sent, and a future of its reply.
+/// A handle to a started call to one node. Await it to get the reply.
 ///
 /// The call runs on the runtime on which its manager was created, whether or not the handle is polled.
 ///
 /// # Panics
 ///
-/// When it is polled after it was ready.
+/// Panics if it is polled after it has completed.
 ///
 /// # Cancel safety
 ///
-/// The handle may be polled, left and polled again. Dropping it before the call has ended withdraws the call, unless
-/// [`detach`](Self::detach) is used.
-#[must_use = "dropping the handle of a call withdraws it; `detach` lets it go on"]
+/// Awaiting `&mut handle` is cancel safe. Dropping the handle cancels an unfinished call; use
+/// [`detach`](Self::detach) to keep it running.
+#[must_use = "dropping the handle of a call cancels it; use `detach` to keep it running"]
 pub struct NodeCallHandle<M: Method> {
     node: Node,
     task: CallTask<Result<M::Reply, NodeError>>,
 }
 
 impl<M: Method> NodeCallHandle<M> {
-    /// Whether the call has ended, so that the handle is ready.
+    /// Returns whether the call has finished.
     pub fn is_done(&self) -> bool {
         self.task.is_done()
     }
 
-    /// Lets the call go on in the background and discards its reply. The call keeps its node connected until it ends, so
-    /// give it a timeout: otherwise a node that never answers makes it last for ever.
+    /// Lets the call continue in the background and discards its reply.
+    ///
+    /// Give the call a timeout. Otherwise, an unresponsive node keeps the call and its connection
+    /// alive forever.
     pub fn detach(mut self) {
         self.task.detach();
     }
@@ -317,7 +321,7 @@ impl<M: Method> Future for NodeCallHandle<M> {
                 Some(Panicked(message)) => {
                     Status::internal(format!("the call panicked: {message}"))
                 }
-                // The manager's runtime has ended.
+                // The manager's runtime has shut down.
                 None => info.ended(),
             };
             Err(info.error(status))
@@ -327,7 +331,7 @@ impl<M: Method> Future for NodeCallHandle<M> {
 
 impl<M: Method> Drop for NodeCallHandle<M> {
     fn drop(&mut self) {
-        self.task.withdraw();
+        self.task.cancel();
     }
 }
 
@@ -336,29 +340,28 @@ debug_fields!([M: Method] NodeCallHandle<M>, |it| {
     node: it.node.id(),
 });
 
-/// Sends `request` to one node, once there is room for it in the node's queue, and waits for the reply. The caller
-/// observes it.
+/// Sends `request` on the node stream, waiting for queue capacity if needed, and returns the reply.
 ///
-/// The caller waits until the deadline, and then drops this.
+/// The caller enforces the deadline and records the outcome.
 pub(crate) async fn exchange_on_stream<M: Method>(
     node: &Node,
     number: CallNumber,
     request: &M::Request,
     envelope: &Envelope,
 ) -> Result<M::Reply, Status> {
-    let made = Instant::now();
+    let sent_at = Instant::now();
     let stream = node.stream();
     let options = node.message_options();
     let limit = options.max_message_size;
     let frame = Head::of_request(number, envelope).with_request(request, limit)?;
-    let (inbox, mail) = Inbox::new(&M::DESCRIPTOR, 1, options.reply_limit);
-    let request = Request::new(&inbox, 0, made, false);
+    let (channel, events) = Inbox::new(&M::DESCRIPTOR, 1, options.reply_limit);
+    let request = Request::new(&channel, 0, sent_at, false);
     let mut call = Exchange {
         node,
         number,
-        made,
-        inbox: Some(inbox),
-        mail,
+        sent_at,
+        channel: Some(channel),
+        events,
         has_ended: false,
     };
     stream
@@ -367,38 +370,41 @@ pub(crate) async fn exchange_on_stream<M: Method>(
     match std::future::poll_fn(|cx| call.poll_event(cx)).await {
         Event::Reply { reply, .. } => {
             limit.check("reply", reply.len())?;
-            decode(call.mail.payload(&reply))
+            decode(call.events.payload(&reply))
         }
         Event::Failed(status) => Err(status),
         Event::End => Err(Status::internal("the node sent no reply")),
     }
 }
 
-/// A call to one node. Dropping it withdraws the call, unless the node has answered.
+/// A pending request on a node stream. Dropping it cancels the request if it is unanswered.
 struct Exchange<'a> {
     node: &'a Node,
     number: CallNumber,
-    made: Instant,
-    /// `None` only while it is dropped.
-    inbox: Option<Arc<Inbox>>,
-    mail: Mail,
+    sent_at: Instant,
+    /// `None` only during `drop`.
+    channel: Option<Arc<Inbox>>,
+    events: Mail,
     has_ended: bool,
 }
 
 impl Exchange<'_> {
     fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Event> {
-        let Some(inbox) = &self.inbox else {
+        let Some(channel) = &self.channel else {
             return Poll::Pending;
         };
-        if inbox.poll_take(&mut self.mail, cx).is_pending() {
-            let turn = KeptTurn::current();
-            return match turn.is_some_and(|turn| self.node.stream().is_behind(turn, self.made)) {
-                true => Poll::Ready(Event::Failed(KeptTurn::status())),
-                false => Poll::Pending,
+        if channel.poll_take(&mut self.events, cx).is_pending() {
+            let blocking = KeptTurn::current();
+            return if blocking
+                .is_some_and(|blocking| self.node.stream().is_behind(blocking, self.sent_at))
+            {
+                Poll::Ready(Event::Failed(KeptTurn::status()))
+            } else {
+                Poll::Pending
             };
         }
         self.has_ended = true;
-        match self.mail.next() {
+        match self.events.next() {
             Some((_, event)) => Poll::Ready(event),
             None => Poll::Pending,
         }
@@ -407,8 +413,8 @@ impl Exchange<'_> {
 
 impl Drop for Exchange<'_> {
     fn drop(&mut self) {
-        match self.inbox.take() {
-            Some(inbox) if self.has_ended => inbox.recycle(std::mem::take(&mut self.mail)),
+        match self.channel.take() {
+            Some(channel) if self.has_ended => channel.recycle(std::mem::take(&mut self.events)),
             _ => _ = self.node.stream().cancel(self.number),
         }
     }

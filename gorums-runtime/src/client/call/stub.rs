@@ -1,4 +1,4 @@
-//! Who is called, who decides, and how.
+//! The untyped stubs that generated clients wrap.
 
 use std::sync::Arc;
 
@@ -9,7 +9,9 @@ use crate::client::options::CallOptions;
 use crate::rpc::NodeId;
 use crate::util::debug_fields;
 
-/// What the calls of a service on a configuration have in common. Generated code wraps it, one type per service.
+/// A stub for calls to a configuration: its nodes, quorum spec and call options.
+///
+/// Generated code wraps it in one type per service.
 pub struct Caller<Q> {
     members: Membership,
     spec: Arc<Q>,
@@ -17,7 +19,7 @@ pub struct Caller<Q> {
 }
 
 impl<Q> Caller<Q> {
-    /// Calls on `members` that `spec` decides.
+    /// Creates a stub whose calls go to `members` and are decided by `spec`.
     pub fn new(members: impl Into<Membership>, spec: Q) -> Self {
         Self {
             members: members.into(),
@@ -26,7 +28,7 @@ impl<Q> Caller<Q> {
         }
     }
 
-    /// The same, with `spec` to decide.
+    /// Returns a copy that uses `spec` as its quorum spec.
     pub fn with_spec<S>(&self, spec: S) -> Caller<S> {
         Caller {
             members: self.members.clone(),
@@ -35,7 +37,7 @@ impl<Q> Caller<Q> {
         }
     }
 
-    /// The same, with `options` for every call.
+    /// Returns a copy whose call options are replaced by `options`.
     pub fn with_options(&self, options: CallOptions) -> Self {
         Self {
             options,
@@ -43,27 +45,27 @@ impl<Q> Caller<Q> {
         }
     }
 
-    /// The nodes that a call goes to which is made now.
+    /// Returns the current set of nodes.
     pub fn configuration(&self) -> Configuration {
         self.members.now()
     }
 
-    /// The quorum functions.
+    /// Returns the quorum spec.
     pub fn spec(&self) -> &Q {
         &self.spec
     }
 
-    /// One of the nodes, with the options for calls to it.
+    /// Returns a stub for one node, with the same call options.
     ///
     /// # Errors
     ///
-    /// [`UnknownNode`] when the node is not in the configuration.
+    /// Returns [`UnknownNode`] if the node is not in the configuration.
     pub fn node(&self, id: NodeId) -> Result<NodeCaller, UnknownNode> {
         let node = self.configuration().node(id)?;
         Ok(NodeCaller::new(node).with_options(self.options.clone()))
     }
 
-    /// The nodes, with the options for calls to them.
+    /// Returns a stub for each node, with the same call options.
     pub fn nodes(&self) -> impl Iterator<Item = NodeCaller> + '_ {
         let configuration = self.configuration();
         let nodes = (0..configuration.size()).map(move |at| configuration.node_at(at).clone());
@@ -90,17 +92,16 @@ debug_fields!([Q] Caller<Q>, |it| {
     options: it.options,
 });
 
-/// A request to the nodes of a configuration that has not been sent.
-pub(crate) struct Unsent<Request> {
+/// The arguments of a call to a configuration that has not started.
+pub(crate) struct CallArgs<Request> {
     pub(crate) configuration: Configuration,
     pub(crate) request: Request,
-    /// Makes each node's own request, if these differ.
     pub(crate) per_node: Option<PerNode<Request>>,
     pub(crate) options: CallOptions,
 }
 
-impl<Request> Unsent<Request> {
-    /// `request` to every node that `caller` has now.
+impl<Request> CallArgs<Request> {
+    /// Addresses `request` to the current nodes of `caller`.
     pub(crate) fn new<Q>(caller: &Caller<Q>, request: Request) -> Self {
         Self {
             configuration: caller.configuration(),
@@ -110,7 +111,7 @@ impl<Request> Unsent<Request> {
         }
     }
 
-    /// The same, with what `per_node` makes of the request for each node. A node for which it makes none is skipped.
+    /// Sets the function that derives each node's request.
     pub(crate) fn per_node(
         self,
         per_node: impl FnMut(&Request, NodeId) -> Option<Request> + Send + 'static,
@@ -122,7 +123,7 @@ impl<Request> Unsent<Request> {
     }
 }
 
-/// What the calls of a service on one node have in common. Generated code wraps it, one type per service.
+/// A stub for calls to one node. Generated code wraps it in one type per service.
 #[derive(Clone, Debug)]
 pub struct NodeCaller {
     node: Node,
@@ -130,7 +131,7 @@ pub struct NodeCaller {
 }
 
 impl NodeCaller {
-    /// Calls on `node`.
+    /// Creates a stub for `node` with default call options.
     pub fn new(node: Node) -> Self {
         Self {
             node,
@@ -138,7 +139,7 @@ impl NodeCaller {
         }
     }
 
-    /// The same, with `options` for every call.
+    /// Returns a copy whose call options are replaced by `options`.
     pub fn with_options(&self, options: CallOptions) -> Self {
         Self {
             node: self.node.clone(),
@@ -146,7 +147,7 @@ impl NodeCaller {
         }
     }
 
-    /// The node that is called.
+    /// Returns the underlying node.
     pub fn as_node(&self) -> &Node {
         &self.node
     }

@@ -1,4 +1,4 @@
-//! Calls that go on while nobody polls them.
+//! Runs a started call in a background task.
 
 use std::task::{Context, Poll, ready};
 
@@ -10,28 +10,29 @@ use tokio::task::JoinHandle;
 use crate::client::nested::Waiter;
 use crate::util::Panicked;
 
-/// A call that was sent, and runs in a task. Its owner [withdraws](Self::withdraw) it when it is dropped.
+/// The task of a started call. Its owner must [cancel](Self::cancel) it on drop.
 #[derive(Debug)]
 pub(crate) struct CallTask<T> {
-    /// `None` once the call is detached or its result was taken, or if there is no call.
+    /// `None` for a mock, a detached call, or a call whose result was taken.
     task: Option<JoinHandle<T>>,
     waiter: Waiter,
 }
 
 impl<T: Send + 'static> CallTask<T> {
-    /// Sends `call`, and runs the rest of it on `runtime`.
+    /// Polls `call` once, then spawns it on `runtime`.
     pub(crate) fn start(mut call: BoxFuture<'static, T>, runtime: &Handle) -> Self {
-        // The first poll sends the call to every node. If the task made it, a later call could overtake this one.
+        // The first poll sends the requests. Leaving it to the task would let a later call overtake
+        // this one.
         let started = {
             let _runtime = runtime.enter();
             (&mut call).now_or_never()
         };
         let waiter = Waiter::new();
-        let behind = waiter.clone();
+        let task_waiter = waiter.clone();
         let task = runtime.spawn(async move {
             match started {
                 Some(outcome) => outcome,
-                None => behind.run(call).await,
+                None => task_waiter.run(call).await,
             }
         });
         Self {
@@ -42,7 +43,7 @@ impl<T: Send + 'static> CallTask<T> {
 }
 
 impl<T> CallTask<T> {
-    /// No call.
+    /// Creates a placeholder without a task, for mocks.
     pub(crate) fn none() -> Self {
         Self {
             task: None,
@@ -50,34 +51,32 @@ impl<T> CallTask<T> {
         }
     }
 
-    /// Whether the call has ended.
     pub(crate) fn is_done(&self) -> bool {
         self.task.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
-    /// Lets the call go on in the background.
+    /// Lets the call continue in the background.
     pub(crate) fn detach(&mut self) {
         self.task = None;
     }
 
-    /// Withdraws the call, unless it has ended or was detached.
-    pub(crate) fn withdraw(&self) {
+    /// Cancels the call, unless it has finished or was detached.
+    pub(crate) fn cancel(&self) {
         if let Some(task) = &self.task {
             task.abort();
         }
     }
 
-    /// Whoever waits for the call.
     pub(crate) fn waiter(&self) -> &Waiter {
         &self.waiter
     }
 
-    /// The result of the call. If it has none, it has panicked, or its runtime has ended.
+    /// Polls for the result. The error holds the task's panic, or `None` if its runtime shut down.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<T, Option<Panicked>>> {
         let Some(task) = &mut self.task else {
             panic!("the handle of a call was polled after the call ended");
         };
-        self.waiter.note();
+        self.waiter.register();
         let outcome = ready!(task.poll_unpin(cx));
         self.task = None;
         Poll::Ready(outcome.map_err(|error| {

@@ -1,4 +1,4 @@
-//! The plain gRPC calls of one request that are in flight.
+//! The in-flight RPCs of a fan-out over plain gRPC.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -14,22 +14,22 @@ use crate::observe::telemetry;
 use crate::rpc::Deadline;
 use crate::util::{Panicked, guard};
 
-/// Those of one call. Each waits for its own node only, and all make progress while they are polled.
+/// The concurrent RPCs of one call.
 pub(super) type Rpcs = FuturesUnordered<Rpc>;
 
-/// The RPC to one node, until its next reply.
+/// A future for the next reply of the RPC to one node.
 pub(super) struct Rpc {
-    /// The index of its node.
+    /// The index of the node in the configuration.
     pub(super) index: usize,
-    /// `None` once the next one has come, or nobody waits for it any more.
+    /// `None` once the future has completed or the RPC was cancelled.
     pub(super) replies: Option<EncodedReplies>,
 }
 
-/// The replies that an RPC still gets: one, or an error, unless the method streams them.
+/// The remaining replies of an RPC. A unary RPC yields exactly one item.
 pub(super) type EncodedReplies = BoxStream<'static, Result<EncodedReply, Status>>;
 
 impl Rpc {
-    /// Sends `request` to the node at `index`. Their outcomes are observations of the node.
+    /// Creates an RPC that sends `request` to `node` when it is polled.
     pub(super) fn new(
         index: usize,
         node: &Node,
@@ -53,16 +53,16 @@ impl Rpc {
     }
 }
 
-/// Records the outcomes of an RPC as observations of the node. It may have several `replies`, or one.
+/// Wraps `replies` to record the node's latency and failures.
 fn observed(
     node: Node,
     sent: Instant,
-    has_several: bool,
+    is_streaming: bool,
     replies: impl Stream<Item = Result<EncodedReply, Status>> + Send + 'static,
 ) -> EncodedReplies {
     let observe = move |reply| match reply {
-        // How long a stream goes on says nothing about the node.
-        Ok(reply) if has_several => {
+        // The duration of a reply stream is not a latency sample.
+        Ok(reply) if is_streaming => {
             telemetry::replied(|| node.info().address(), || sent.elapsed());
             Ok(reply)
         }
@@ -90,7 +90,7 @@ pub(super) async fn finish(
 }
 
 impl Future for Rpc {
-    /// What the node sends next, and the RPC until the reply after that. `None` if nobody waits for it.
+    /// The next response and a future for the one after it, or `None` if the RPC was cancelled.
     type Output = Option<(Result<Option<EncodedReply>, Status>, Self)>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_call_that_panics_is_its_nodes_error() {
+    async fn panic_becomes_a_node_error() {
         let call = futures::stream::poll_fn(|_| -> Poll<Option<Result<EncodedReply, Status>>> {
             panic!("as asked")
         });
@@ -127,7 +127,7 @@ mod tests {
             index: 0,
             replies: Some(call.boxed()),
         };
-        let (outcome, _) = rpc.await.expect("somebody waits for it");
+        let (outcome, _) = rpc.await.expect("not cancelled");
         let status = outcome.expect_err("it panicked");
         assert_eq!(status.code(), Code::Internal);
         assert_eq!(status.message(), "the call panicked: as asked");

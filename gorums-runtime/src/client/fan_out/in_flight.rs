@@ -22,38 +22,39 @@ use crate::rpc::status::never_sent;
 use crate::rpc::{Deadline, Envelope, MethodDescriptor, NodeId, ServerId, Transport};
 use crate::wire::{CallNumber, Frame, Head, Payload};
 
-/// The requests of one call to the nodes of a configuration, on either transport. It knows its messages only encoded, so that
-/// it is compiled once and not for each method.
+/// The requests of one call, on either transport.
 ///
-/// Dropping it withdraws the call from the nodes that have not replied.
-pub(super) struct Requests {
+/// This type handles only encoded messages, so it is compiled once instead of once per method.
+///
+/// Dropping it cancels the pending requests.
+pub(super) struct InFlight {
     configuration: Configuration,
     /// Whether a node may reply several times.
     streams_replies: bool,
     /// The number of nodes contacted so far.
     contacted: usize,
-    /// The number of the call, the same on all node streams.
+    /// The call id, which is the same on all node streams.
     number: CallNumber,
     source: Source,
-    /// What has arrived on node streams, and is being read.
-    mail: Mail,
-    /// For each node, whether it was sent the request, and its answer was not read.
-    waits: SmallVec<[bool; USUAL_NODES]>,
-    /// The servers that have replied, each with the index of the node that it counts for.
-    servers: SmallVec<[(ServerId, usize); USUAL_NODES]>,
-    /// The nodes that the request could not be sent to, by their indices.
-    refused: Vec<(usize, Status)>,
-    /// How many nodes were contacted and may still reply.
-    open: usize,
+    /// Events taken from the reply channel but not yet processed.
+    events: Mail,
+    /// Whether each node has a pending request, by node index.
+    is_pending: SmallVec<[bool; INLINE_NODES]>,
+    /// The servers that have replied, each with the index of the node that it replied for.
+    servers: SmallVec<[(ServerId, usize); INLINE_NODES]>,
+    /// Requests that failed before they were sent, by node index.
+    unsent: Vec<(usize, Status)>,
+    /// The number of contacted nodes that may still reply.
+    pending_count: usize,
     sent: Instant,
     deadline: Deadline,
 }
 
-/// Where the replies come from.
+/// The source of a call's replies.
 enum Source {
     NodeStreams(Arc<Inbox>),
     Grpc(Box<Rpcs>),
-    /// The call has ended, or an interceptor refused it.
+    /// The call has ended, or was rejected before it was sent.
     None,
 }
 
@@ -63,8 +64,8 @@ enum Sealed {
     Rpc(EncodedRequest),
 }
 
-impl Requests {
-    /// A call that has its number and has not been sent. Its latency counts from `sent` on.
+impl InFlight {
+    /// Allocates a call id without sending anything. Latency is measured from `sent`.
     pub(super) fn new(
         configuration: Configuration,
         method: &'static MethodDescriptor,
@@ -79,11 +80,11 @@ impl Requests {
             }
             None => (ReplyLimit::default(), CallNumber::call(0)),
         };
-        let (source, mail) = match configuration.transport() {
+        let (source, events) = match configuration.transport() {
             Transport::Grpc => (Source::Grpc(Box::default()), Mail::default()),
             Transport::NodeStream => {
-                let (inbox, mail) = Inbox::new(method, nodes, limit);
-                (Source::NodeStreams(inbox), mail)
+                let (channel, events) = Inbox::new(method, nodes, limit);
+                (Source::NodeStreams(channel), events)
             }
         };
         Self {
@@ -92,48 +93,47 @@ impl Requests {
             contacted: 0,
             number,
             source,
-            mail,
-            waits: SmallVec::from_elem(false, nodes),
+            events,
+            is_pending: SmallVec::from_elem(false, nodes),
             servers: SmallVec::new(),
-            refused: Vec::new(),
-            open: 0,
+            unsent: Vec::new(),
+            pending_count: 0,
             sent,
             deadline,
         }
     }
 
-    /// Fails the call on all nodes with `refusal`, of an interceptor. Nothing is sent.
+    /// Fails every node with `refusal` without sending anything.
     #[cold]
     pub(super) fn refuse(&mut self, refusal: &Status) {
         self.source = Source::None;
-        self.open = self.configuration.size();
-        let refused = (0..self.open).map(|index| (index, refusal.clone()));
-        self.refused = refused.collect();
+        self.pending_count = self.configuration.size();
+        let unsent = (0..self.pending_count).map(|index| (index, refusal.clone()));
+        self.unsent = unsent.collect();
     }
 
-    /// The nodes that the call goes to.
     #[inline]
     pub(super) fn configuration(&self) -> &Configuration {
         &self.configuration
     }
 
-    /// How many nodes were sent the request and may still reply.
+    /// Returns the number of contacted nodes that may still reply.
     #[inline]
     pub(super) fn len(&self) -> usize {
-        self.open
+        self.pending_count
     }
 
-    /// Sends `request` to `nodes`, in their order, or what `per_node` makes of it for each, if it makes one. Returns the nodes
-    /// for which it makes none. A node whose queue is full fails at once.
+    /// Sends `request` to `nodes` in order, mapped by `per_node` if given. Returns the nodes that
+    /// `per_node` skipped.
     pub(super) fn contact<R: Message>(
         &mut self,
         request: &R,
         per_node: Option<&mut PerNode<R>>,
-        nodes: Contacted<'_>,
+        nodes: Recipients<'_>,
         envelope: &Envelope,
     ) -> Vec<NodeId> {
         let first = self.configuration.any_node();
-        // None of them is contacted if an interceptor has refused the call.
+        // A rejected call contacts no nodes.
         let Some(first) = first.filter(|_| !matches!(self.source, Source::None)) else {
             return Vec::new();
         };
@@ -141,11 +141,11 @@ impl Requests {
             self.send_all(&self.seal(request, envelope, first), nodes);
             return Vec::new();
         };
-        let (made, mut skipped) = (self.begin_contact(), Vec::new());
+        let (sent_at, mut skipped) = (self.send_time(), Vec::new());
         for index in nodes.indices(self.configuration.size()) {
             let node = self.node(index);
             match per_node(request, node.id()) {
-                Some(request) => self.send(&self.seal(&request, envelope, node), index, made),
+                Some(request) => self.send(&self.seal(&request, envelope, node), index, sent_at),
                 None => skipped.push(node.id()),
             }
         }
@@ -163,8 +163,8 @@ impl Requests {
         Sealed::Message(head.with_request(request, options.max_message_size))
     }
 
-    /// When the nodes are contacted that are sent a request now.
-    fn begin_contact(&self) -> Instant {
+    /// Returns the current time, without reading the clock for the first requests of the call.
+    fn send_time(&self) -> Instant {
         if self.contacted == 0 {
             self.sent
         } else {
@@ -177,43 +177,48 @@ impl Requests {
         self.contacted
     }
 
-    /// Sends the same request to all of these nodes, in their order.
-    fn send_all(&mut self, request: &Sealed, nodes: Contacted<'_>) {
-        let made = self.begin_contact();
+    /// Sends the same request to each of `nodes`, in order.
+    fn send_all(&mut self, request: &Sealed, nodes: Recipients<'_>) {
+        let sent_at = self.send_time();
         for index in nodes.indices(self.configuration.size()) {
-            self.send(request, index, made);
+            self.send(request, index, sent_at);
         }
     }
 
-    /// Sends a request to the node at `index`, which is contacted at `made`. If its queue is full, it fails at once.
+    /// Sends a request to the node at `index`. Fails the node immediately if its queue is full.
     #[inline]
-    fn send(&mut self, request: &Sealed, index: usize, made: Instant) {
+    fn send(&mut self, request: &Sealed, index: usize, sent_at: Instant) {
         self.contacted += 1;
-        self.open += 1;
-        match self.enqueue(request, index, made) {
-            Ok(()) => self.waits[index] = true,
-            Err(status) => self.refused.push((index, never_sent(&status))),
+        self.pending_count += 1;
+        match self.enqueue(request, index, sent_at) {
+            Ok(()) => self.is_pending[index] = true,
+            Err(status) => self.unsent.push((index, never_sent(&status))),
         }
     }
 
     #[inline]
-    fn enqueue(&self, request: &Sealed, index: usize, made: Instant) -> Result<(), Status> {
+    fn enqueue(&self, request: &Sealed, index: usize, sent_at: Instant) -> Result<(), Status> {
         let node = self.node(index);
         match (&self.source, request) {
-            (Source::NodeStreams(inbox), Sealed::Message(frame)) => {
+            (Source::NodeStreams(channel), Sealed::Message(frame)) => {
                 let frame = frame.as_ref().map_err(Status::clone)?;
                 let stream = node.stream();
                 if !stream.numbers().is(self.node(0).stream().numbers()) {
-                    let text =
-                        "the node belongs to another manager than the first of its configuration";
+                    let text = "the nodes of a configuration must belong to the same manager";
                     return Err(Status::failed_precondition(text));
                 }
-                let request = Request::new(inbox, index, made, self.streams_replies);
+                let request = Request::new(channel, index, sent_at, self.streams_replies);
                 stream.send(frame, Sender::Call(self.number, request))
             }
             (Source::Grpc(rpcs), Sealed::Rpc(request)) => {
                 let request = request.clone();
-                rpcs.push(Rpc::new(index, node, request, made, self.streams_replies));
+                rpcs.push(Rpc::new(
+                    index,
+                    node,
+                    request,
+                    sent_at,
+                    self.streams_replies,
+                ));
                 Ok(())
             }
             // The call has ended.
@@ -225,19 +230,19 @@ impl Requests {
         self.configuration.node_at(index)
     }
 
-    /// What arrives next, in the order of arrival. `None` once no node may reply any more.
+    /// Polls for the next response and its node index. Returns `None` if no request is pending.
     pub(super) fn poll_next(
         &mut self,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<(usize, Arrived<Reply>)>> {
-        if self.open == 0 {
+    ) -> Poll<Option<(usize, NodeResponse<Reply>)>> {
+        if self.pending_count == 0 {
             return Poll::Ready(None);
         }
         if let Source::Grpc(_) = self.source {
             return self.poll_rpcs(cx);
         }
         let (index, event) = ready!(self.poll_event(cx));
-        let arrived = match event {
+        let response = match event {
             Event::Reply {
                 reply,
                 latency,
@@ -247,13 +252,14 @@ impl Requests {
                 let limit = node.message_options().max_message_size;
                 telemetry::replied(|| node.info().address(), || latency.unwrap_or_default());
                 let checked = limit.check("reply", reply.len());
-                match self.streams_replies {
-                    true => self.note_read(index, &reply),
-                    false => self.close(index),
+                if self.streams_replies {
+                    self.release_capacity(index, &reply)
+                } else {
+                    self.close(index)
                 }
                 match checked {
                     Ok(()) => self.count_once(index, server).map(|()| Some(reply)),
-                    Err(status) => Err(self.give_up(index, status)),
+                    Err(status) => Err(self.fail_node(index, status)),
                 }
             }
             Event::End => {
@@ -264,17 +270,17 @@ impl Requests {
                 self.close(index);
                 let node = self.node(index);
                 Err(match self.source {
-                    // The refusal of an interceptor says nothing about the node.
+                    // A local rejection is not recorded as a failure of the node.
                     Source::None => node.info().error(status),
                     _ => node.fail(self.sent, status),
                 })
             }
         };
-        Poll::Ready(Some((index, arrived)))
+        Poll::Ready(Some((index, response)))
     }
 
-    /// The same for plain gRPC, where what arrives has been observed.
-    fn poll_rpcs(&mut self, cx: &mut Context<'_>) -> Poll<Option<(usize, Arrived<Reply>)>> {
+    /// Polls the plain gRPC calls, which record latencies and failures themselves.
+    fn poll_rpcs(&mut self, cx: &mut Context<'_>) -> Poll<Option<(usize, NodeResponse<Reply>)>> {
         while let Source::Grpc(rpcs) = &mut self.source
             && let Some(next) = ready!(rpcs.poll_next_unpin(cx))
         {
@@ -286,21 +292,22 @@ impl Requests {
                 Ok(Some(_)) if self.streams_replies => rpcs.push(rpc),
                 _ => self.close(index),
             }
-            let arrived = match next {
+            let response = match next {
                 Ok(Some(EncodedReply { bytes, server })) => self
                     .count_once(index, server)
                     .map(|()| Some(Reply::Shared(Box::new(bytes)))),
                 Ok(None) => Ok(None),
                 Err(status) => Err(self.node(index).info().error(status)),
             };
-            return Poll::Ready(Some((index, arrived)));
+            return Poll::Ready(Some((index, response)));
         }
         Poll::Ready(None)
     }
 
-    /// Fails the call on the node at `index` if its `server` has already replied for another node.
+    /// Fails the node at `index` if `server` has already replied for another node.
     ///
-    /// Each reply carries its server, so this holds even if nodes reconnect, move or are removed during the call.
+    /// Each reply identifies its server, so the check holds even if nodes reconnect, move or are
+    /// removed during the call.
     #[inline]
     fn count_once(&mut self, index: usize, server: Option<ServerId>) -> Result<(), NodeError> {
         let Some(server) = server else {
@@ -311,45 +318,45 @@ impl Requests {
             Some(&(_, first)) if first == index => {}
             Some(&(_, first)) => {
                 let status = same_server(self.node(first).info(), self.node(index).info());
-                return Err(self.give_up(index, status));
+                return Err(self.fail_node(index, status));
             }
         }
         Ok(())
     }
 
-    /// The next event, and the index of its node.
+    /// Polls for the next node stream event and its node index.
     #[inline]
     fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<(usize, Event)> {
-        if !self.refused.is_empty() {
-            let (index, status) = self.refused.remove(0);
+        if !self.unsent.is_empty() {
+            let (index, status) = self.unsent.remove(0);
             return Poll::Ready((index, Event::Failed(status)));
         }
         loop {
-            while let Some((index, event)) = self.mail.next() {
-                // Otherwise the node was given up.
-                if self.waits[index] {
+            while let Some((index, event)) = self.events.next() {
+                // Ignore events from nodes whose request was cancelled.
+                if self.is_pending[index] {
                     return Poll::Ready((index, event));
                 }
             }
-            let Source::NodeStreams(inbox) = &self.source else {
+            let Source::NodeStreams(channel) = &self.source else {
                 return Poll::Pending;
             };
-            if inbox.poll_take(&mut self.mail, cx).is_pending() {
+            if channel.poll_take(&mut self.events, cx).is_pending() {
                 return match KeptTurn::current() {
-                    Some(turn) => self.poll_behind(turn),
+                    Some(blocking) => self.poll_self_deadlock(blocking),
                     None => Poll::Pending,
                 };
             }
         }
     }
 
-    /// Fails the call if only this process itself has yet to answer it, and cannot, because the handler that waits for the
-    /// answer keeps its `turn`.
+    /// Detects a self-deadlock: the only pending request is addressed to this process, and is
+    /// queued behind the handler that awaits it.
     #[cold]
-    fn poll_behind(&self, turn: KeptTurn) -> Poll<(usize, Event)> {
-        let mut waits = self.waiting();
-        match (waits.next(), waits.next()) {
-            (Some((index, node)), None) if node.stream().is_behind(turn, self.sent) => {
+    fn poll_self_deadlock(&self, blocking: KeptTurn) -> Poll<(usize, Event)> {
+        let mut pending = self.pending();
+        match (pending.next(), pending.next()) {
+            (Some((index, node)), None) if node.stream().is_behind(blocking, self.sent) => {
                 node.stream().cancel(self.number);
                 Poll::Ready((index, Event::Failed(KeptTurn::status())))
             }
@@ -357,50 +364,50 @@ impl Requests {
         }
     }
 
-    /// The nodes that have yet to answer.
-    fn waiting(&self) -> impl Iterator<Item = (usize, &Node)> {
+    /// Returns the nodes with a pending request.
+    fn pending(&self) -> impl Iterator<Item = (usize, &Node)> {
         let nodes = self.configuration.nodes().enumerate();
-        nodes.filter(|(index, _)| self.waits[*index])
+        nodes.filter(|(index, _)| self.is_pending[*index])
     }
 
-    /// The bytes of a reply that has just arrived.
+    /// Returns the payload of the reply that `poll_next` just returned.
     #[inline]
     pub(super) fn payload<'a>(&'a self, reply: &'a Reply) -> Payload<'a> {
-        self.mail.payload(reply)
+        self.events.payload(reply)
     }
 
-    /// Makes room for further replies of a node that may send several.
+    /// Releases the buffer capacity of a streamed reply.
     #[cold]
-    fn note_read(&self, index: usize, reply: &Reply) {
-        if let Source::NodeStreams(inbox) = &self.source {
-            inbox.note_read(index, reply.len());
+    fn release_capacity(&self, index: usize, reply: &Reply) {
+        if let Source::NodeStreams(channel) = &self.source {
+            channel.note_read(index, reply.len());
         }
     }
 
-    /// Notes that a node sends nothing any more.
+    /// Marks the request to the node at `index` as finished.
     #[inline]
     fn close(&mut self, index: usize) {
-        self.waits[index] = false;
-        self.open -= 1;
+        self.is_pending[index] = false;
+        self.pending_count -= 1;
     }
 
-    /// Fails the call on a node that may still reply, and withdraws it there. Later messages of the node are ignored.
-    pub(super) fn give_up_waiting(&mut self, node: NodeId, status: Status) -> Option<NodeError> {
-        let (index, _) = self.waiting().find(|(_, waiting)| waiting.id() == node)?;
-        Some(self.give_up(index, status))
+    /// Cancels and fails the request to `node`, if it is pending.
+    pub(super) fn fail_pending(&mut self, node: NodeId, status: Status) -> Option<NodeError> {
+        let (index, _) = self.pending().find(|(_, pending)| pending.id() == node)?;
+        Some(self.fail_node(index, status))
     }
 
-    /// The same for any node. If it has replied, only the call fails on it.
+    /// Records a failure of the node at `index`, and cancels its request if it is pending.
     #[cold]
-    pub(super) fn give_up(&mut self, index: usize, status: Status) -> NodeError {
-        if self.waits[index] {
+    pub(super) fn fail_node(&mut self, index: usize, status: Status) -> NodeError {
+        if self.is_pending[index] {
             self.close(index);
             self.cancel(index);
         }
         self.node(index).fail(self.sent, status)
     }
 
-    /// Withdraws the request from a node. Returns whether the node had yet to answer it.
+    /// Cancels the request to a node. Returns whether it was still unanswered.
     fn cancel(&mut self, index: usize) -> bool {
         let Source::Grpc(rpcs) = &mut self.source else {
             return self.node(index).stream().cancel(self.number);
@@ -409,7 +416,7 @@ impl Requests {
         rpc.is_some_and(|rpc| rpc.replies.take().is_some())
     }
 
-    /// The status of a node that has not answered by the deadline.
+    /// Returns the status for a node that has not answered by the deadline.
     fn late(&self, index: usize) -> Status {
         let node = self.node(index);
         match self.source {
@@ -418,41 +425,41 @@ impl Requests {
         }
     }
 
-    /// Withdraws the call, and returns the errors of the nodes that have not replied: they have failed with `status`, or are
-    /// late if there is none.
-    pub(super) fn withdraw(&mut self, status: Option<&Status>) -> Vec<NodeError> {
+    /// Cancels all pending requests and returns an error for each: `status`, or a timeout if
+    /// `status` is `None`.
+    pub(super) fn cancel_all(&mut self, status: Option<&Status>) -> Vec<NodeError> {
         let mut errors = Vec::new();
-        for index in 0..self.waits.len() {
-            if std::mem::take(&mut self.waits[index]) {
+        for index in 0..self.is_pending.len() {
+            if std::mem::take(&mut self.is_pending[index]) {
                 let status = status.cloned().unwrap_or_else(|| self.late(index));
                 if self.cancel(index) {
                     errors.push(self.node(index).fail(self.sent, status));
                 }
             }
         }
-        self.open = 0;
-        // Dropped last: nodes let go of an inbox with their streams locked.
+        self.pending_count = 0;
+        // Drop the reply channel last, so that it is never freed while a stream is locked.
         self.source = Source::None;
         errors
     }
 
-    /// Lets the call go on at the nodes that have not answered, within their limits. Late replies are ignored, but their
-    /// latency counts.
-    pub(super) fn let_go(&mut self) {
-        let inbox = match std::mem::replace(&mut self.source, Source::None) {
-            Source::NodeStreams(inbox) => inbox,
-            Source::Grpc(rpcs) => return self.let_rpcs_go(*rpcs),
+    /// Lets the pending requests continue as stragglers. Their replies are discarded, but still
+    /// update each node's latency.
+    pub(super) fn detach(&mut self) {
+        let channel = match std::mem::replace(&mut self.source, Source::None) {
+            Source::NodeStreams(channel) => channel,
+            Source::Grpc(rpcs) => return self.detach_rpcs(*rpcs),
             Source::None => return,
         };
-        for (_, node) in self.waiting() {
+        for (_, node) in self.pending() {
             node.stream().let_go(self.number, self.deadline);
         }
-        // From here on, nothing arrives.
+        // No more events can arrive, so record those that are buffered.
         loop {
-            while let Some((index, event)) = self.mail.next() {
+            while let Some((index, event)) = self.events.next() {
                 let node = self.configuration.node_at(index);
                 match event {
-                    _ if !self.waits[index] => {}
+                    _ if !self.is_pending[index] => {}
                     Event::Failed(status) => drop(node.fail(self.sent, status)),
                     Event::Reply { latency, .. } => {
                         telemetry::replied(
@@ -463,16 +470,16 @@ impl Requests {
                     Event::End => {}
                 }
             }
-            inbox.take(&mut self.mail);
-            if self.mail.is_empty() {
+            channel.take(&mut self.events);
+            if self.events.is_empty() {
                 break;
             }
         }
-        self.waits.fill(false);
-        inbox.recycle(std::mem::take(&mut self.mail));
+        self.is_pending.fill(false);
+        channel.recycle(std::mem::take(&mut self.events));
     }
 
-    fn let_rpcs_go(&self, rpcs: Rpcs) {
+    fn detach_rpcs(&self, rpcs: Rpcs) {
         for Rpc { index, replies } in rpcs {
             if let Some(replies) = replies {
                 let node = self.node(index).unkept();
@@ -483,29 +490,29 @@ impl Requests {
     }
 }
 
-impl Drop for Requests {
+impl Drop for InFlight {
     fn drop(&mut self) {
         if let Source::NodeStreams(_) = self.source {
-            for (_, node) in self.waiting() {
+            for (_, node) in self.pending() {
                 node.stream().cancel(self.number);
             }
         }
     }
 }
 
-/// What arrives from a node: a reply, an error, or `None` once it sends no more replies although it has not failed.
-pub(crate) type Arrived<R> = Result<Option<R>, NodeError>;
+/// A response from a node: a reply, an error, or `None` at the end of its reply stream.
+pub(crate) type NodeResponse<R> = Result<Option<R>, NodeError>;
 
 /// The nodes of a configuration that a call contacts next.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Contacted<'a> {
+pub(crate) enum Recipients<'a> {
     All,
-    /// Those at these indices.
+    /// The nodes at these indices.
     At(&'a [usize]),
 }
 
-impl Contacted<'_> {
-    /// The indices of the nodes, of `size` nodes.
+impl Recipients<'_> {
+    /// Returns the node indices for a configuration of `size` nodes.
     #[inline]
     fn indices(self, size: usize) -> impl Iterator<Item = usize> + Clone {
         let (all, some) = match self {
@@ -516,8 +523,8 @@ impl Contacted<'_> {
     }
 }
 
-/// Up to this number of nodes, a call keeps its per-node state in place, without allocating.
-pub(crate) const USUAL_NODES: usize = 9;
+/// The number of nodes for which a call stores its per-node state without allocating.
+pub(crate) const INLINE_NODES: usize = 9;
 
-/// Makes each node's own request, or `None` to skip the node.
+/// A function that returns the request for one node, or `None` to skip that node.
 pub(crate) type PerNode<Request> = Box<dyn FnMut(&Request, NodeId) -> Option<Request> + Send>;

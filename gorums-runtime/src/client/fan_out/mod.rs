@@ -1,11 +1,11 @@
-//! The fan-out of one request to the nodes of a configuration.
+//! Sends one request to the nodes of a configuration and collects their responses.
 
 mod grpc;
 mod in_flight;
 mod observer;
 
-pub(crate) use in_flight::{Arrived, Contacted, PerNode, USUAL_NODES};
-pub(crate) use observer::{Called, Watched, watch};
+pub(crate) use in_flight::{INLINE_NODES, NodeResponse, PerNode, Recipients};
+pub(crate) use observer::{CallObserver, Called, watch};
 
 use std::marker::PhantomData;
 use std::pin::Pin;
@@ -16,25 +16,24 @@ use prost::Message;
 use tokio::time::Instant;
 use tonic::Status;
 
-use self::in_flight::Requests;
+use self::in_flight::InFlight;
 use crate::client::configuration::Configuration;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, ReplyLimit};
 use crate::rpc::{CallOutcome, Deadline, Envelope, Method, NodeId, decode};
 
-/// The requests of one call that are in flight. A stream of what arrives from the nodes, in order of arrival.
+/// The in-flight requests of one call, as a stream of responses in arrival order.
 ///
-/// A slow node does not delay the others. Dropping the stream withdraws the requests.
+/// A slow node does not delay the others. Dropping the stream cancels the requests.
 pub(crate) struct FanOut<R> {
-    requests: Requests,
+    requests: InFlight,
     envelope: Envelope,
-    watched: Watched,
+    observer: CallObserver,
     reply: PhantomData<fn() -> R>,
 }
 
 impl<R: Message + Default + 'static> FanOut<R> {
-    /// A call of `request` on nodes of `configuration`, which starts `now`. It is sent to those that are
-    /// [contacted](Self::contact).
+    /// Creates the fan-out. Nothing is sent until [`contact`](Self::contact) is called.
     pub(crate) fn new<M: Method<Reply = R>>(
         configuration: Configuration,
         request: &mut M::Request,
@@ -42,12 +41,12 @@ impl<R: Message + Default + 'static> FanOut<R> {
         deadline: Deadline,
         now: Instant,
     ) -> Self {
-        let watched = watch::<M>(&configuration, request, &mut options, deadline, now);
-        let mut requests = Requests::new(configuration, &M::DESCRIPTOR, deadline, now);
+        let observer = watch::<M>(&configuration, request, &mut options, deadline, now);
+        let mut requests = InFlight::new(configuration, &M::DESCRIPTOR, deadline, now);
         Self {
-            watched: watched.unwrap_or_else(|refusal| {
+            observer: observer.unwrap_or_else(|refusal| {
                 requests.refuse(&refusal);
-                Watched::default()
+                CallObserver::default()
             }),
             requests,
             envelope: Envelope::new::<M>(options.metadata, deadline, now),
@@ -55,13 +54,13 @@ impl<R: Message + Default + 'static> FanOut<R> {
         }
     }
 
-    /// Sends `request` to `nodes`, in their order, or what `per_node` makes of it for each, if it makes one. Returns the nodes
-    /// for which it makes none.
+    /// Sends `request` to `nodes` in order, mapped by `per_node` if given. Returns the nodes that
+    /// `per_node` skipped.
     pub(crate) fn contact<M: Method<Reply = R>>(
         &mut self,
         request: &M::Request,
         per_node: Option<&mut PerNode<M::Request>>,
-        nodes: Contacted<'_>,
+        nodes: Recipients<'_>,
     ) -> Vec<NodeId> {
         self.requests
             .contact(request, per_node, nodes, &self.envelope)
@@ -69,12 +68,11 @@ impl<R: Message + Default + 'static> FanOut<R> {
 }
 
 impl<R: Send + 'static> FanOut<R> {
-    /// The nodes that the requests go to.
     pub(crate) fn configuration(&self) -> &Configuration {
         self.requests.configuration()
     }
 
-    /// How many of the contacted nodes may still reply.
+    /// Returns the number of contacted nodes that may still reply.
     pub(crate) fn len(&self) -> usize {
         self.requests.len()
     }
@@ -84,7 +82,7 @@ impl<R: Send + 'static> FanOut<R> {
         self.requests.contacted()
     }
 
-    /// What a call holds of one node's replies.
+    /// Returns the limit on buffered replies per node.
     pub(crate) fn reply_limit(&self) -> ReplyLimit {
         let node = self.configuration().any_node();
         node.map_or_else(ReplyLimit::default, |node| {
@@ -92,55 +90,59 @@ impl<R: Send + 'static> FanOut<R> {
         })
     }
 
-    /// Fails the call on a node that may still reply, and withdraws it there. Later messages of the node are ignored.
-    pub(crate) fn give_up(&mut self, node: NodeId, status: Status) -> Option<NodeError> {
-        let error = self.requests.give_up_waiting(node, status);
-        error.inspect(|error| self.show_error(error))
+    /// Cancels the pending request to `node` and fails it with `status`. Later messages from the
+    /// node are ignored.
+    pub(crate) fn fail_node(&mut self, node: NodeId, status: Status) -> Option<NodeError> {
+        let error = self.requests.fail_pending(node, status);
+        error.inspect(|error| self.report_error(error))
     }
 
-    /// Withdraws the requests, and returns the errors of the nodes that have not replied: they have failed with `status`, or
-    /// are late if there is none.
-    pub(crate) fn withdraw(&mut self, status: Option<&Status>) -> Vec<NodeError> {
-        let errors = self.requests.withdraw(status);
+    /// Cancels all pending requests and returns an error for each: `status`, or a timeout if
+    /// `status` is `None`.
+    pub(crate) fn cancel_all(&mut self, status: Option<&Status>) -> Vec<NodeError> {
+        let errors = self.requests.cancel_all(status);
         for error in &errors {
-            self.show_error(error);
+            self.report_error(error);
         }
         errors
     }
 
-    /// Lets the requests go on as stragglers.
-    pub(crate) fn let_go(&mut self) {
-        self.requests.let_go();
+    /// Lets the pending requests continue in the background as stragglers.
+    pub(crate) fn detach(&mut self) {
+        self.requests.detach();
     }
 
-    /// Shows the call's interceptors how it ended.
+    /// Reports the outcome of the call to its interceptors and metrics.
     pub(crate) fn end(&mut self, outcome: CallOutcome) {
-        self.watched.end(outcome);
+        self.observer.end(outcome);
     }
 
-    fn show_error(&mut self, error: &NodeError) {
-        // An error cannot be rejected.
-        let _ = self.watched.node::<R>(error.node_id(), Err(error.status()));
+    fn report_error(&mut self, error: &NodeError) {
+        // Interceptors can only reject replies, so this cannot fail.
+        let _ = self
+            .observer
+            .node::<R>(error.node_id(), Err(error.status()));
     }
 
-    /// Shows a node's outcome to the call's interceptors. Returns what they make of it.
+    /// Passes a node's response through the interceptors, which may modify or reject it.
     #[cold]
-    fn show(&mut self, node: NodeId, mut outcome: Arrived<R>) -> Arrived<R> {
-        let shown = match &mut outcome {
+    fn intercept(&mut self, node: NodeId, mut outcome: NodeResponse<R>) -> NodeResponse<R> {
+        let result = match &mut outcome {
             Ok(Some(reply)) => Ok(reply),
             Ok(None) => return outcome,
             Err(error) => Err(error.status()),
         };
-        match self.watched.node(node, shown) {
+        match self.observer.node(node, result) {
             Ok(()) => outcome,
             Err(rejection) => self.reject(node, rejection).map_or(outcome, Err),
         }
     }
 
-    /// Fails the call on a node whose reply is rejected. It may still be sending others.
+    /// Fails a node whose reply an interceptor rejected, and cancels its reply stream if it has
+    /// one.
     fn reject(&mut self, node: NodeId, rejection: Status) -> Option<NodeError> {
-        let withdrawn = self.requests.give_up_waiting(node, rejection.clone());
-        withdrawn.or_else(|| {
+        let cancelled = self.requests.fail_pending(node, rejection.clone());
+        cancelled.or_else(|| {
             let node = self.configuration().node(node).ok()?;
             Some(node.info().error(rejection))
         })
@@ -148,25 +150,26 @@ impl<R: Send + 'static> FanOut<R> {
 }
 
 impl<R: Message + Default + 'static> Stream for FanOut<R> {
-    type Item = (NodeId, Arrived<R>);
+    type Item = (NodeId, NodeResponse<R>);
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let Some((index, arrived)) = ready!(self.requests.poll_next(cx)) else {
+        let Some((index, response)) = ready!(self.requests.poll_next(cx)) else {
             return Poll::Ready(None);
         };
         let node = self.configuration().node_at(index).id();
-        let arrived = match arrived {
+        let response = match response {
             Ok(Some(reply)) => match decode(self.requests.payload(&reply)) {
                 Ok(reply) => Ok(Some(reply)),
-                Err(status) => Err(self.requests.give_up(index, status)),
+                Err(status) => Err(self.requests.fail_node(index, status)),
             },
             Ok(None) => Ok(None),
             Err(error) => Err(error),
         };
-        let arrived = match self.watched.is_watched() {
-            true => self.show(node, arrived),
-            false => arrived,
+        let response = if self.observer.has_watches() {
+            self.intercept(node, response)
+        } else {
+            response
         };
-        Poll::Ready(Some((node, arrived)))
+        Poll::Ready(Some((node, response)))
     }
 }

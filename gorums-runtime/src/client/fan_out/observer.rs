@@ -11,16 +11,16 @@ use crate::observe::metrics::CallMeter;
 use crate::rpc::{CallOutcome, ConfigurationId, Deadline, Method, NodeId};
 use crate::util::{Panicked, debug_fields, guard};
 
-/// What the interceptors and the metrics of one call see of it. Without these it costs nothing.
+/// The interceptors and metrics of one call. It does not allocate if there are no interceptors.
 #[derive(Default)]
-pub(crate) struct Watched {
+pub(crate) struct CallObserver {
     watches: Option<Box<Watches>>,
     meter: CallMeter,
 }
 
 struct Watches {
     started: Instant,
-    /// The outermost first.
+    /// Ordered from outermost to innermost.
     watches: Vec<Box<dyn CallWatch>>,
 }
 
@@ -34,7 +34,7 @@ pub(crate) struct Called<'a> {
     pub(crate) started: Instant,
 }
 
-impl Watched {
+impl CallObserver {
     /// Shows a call of `M` to the interceptors, before it is sent.
     ///
     /// # Errors
@@ -113,17 +113,17 @@ impl Watched {
         Ok((!watches.watches.is_empty()).then(|| Box::new(watches)))
     }
 
-    /// Whether an interceptor watches the call.
+    /// Returns whether any interceptor watches the call.
     #[inline]
-    pub(crate) fn is_watched(&self) -> bool {
+    pub(crate) fn has_watches(&self) -> bool {
         self.watches.is_some()
     }
 
-    /// Shows a node's reply or error.
+    /// Reports a node's reply or error.
     ///
     /// # Errors
     ///
-    /// Why an interceptor rejects a reply.
+    /// Returns the status with which an interceptor rejected the reply.
     #[inline]
     pub(crate) fn node<R: Any + Send>(
         &mut self,
@@ -139,16 +139,16 @@ impl Watched {
         }
     }
 
-    /// Shows that a one-way request was handed to the transport, or was not.
+    /// Reports whether a one-way request was handed to the transport.
     #[inline]
     pub(crate) fn sent(&mut self, node: NodeId, outcome: Result<(), &Status>) {
         if let Some(watches) = &mut self.watches {
-            // What was sent cannot be rejected.
+            // It is too late to reject a request that has been sent.
             let _ = watches.node(node, outcome.map(|()| None));
         }
     }
 
-    /// Shows how the call ended, unless it has ended before.
+    /// Reports the outcome of the call. Only the first report counts.
     #[inline]
     pub(crate) fn end(&mut self, outcome: CallOutcome) {
         self.meter.end(outcome as usize, outcome.name());
@@ -181,24 +181,24 @@ impl Watches {
     fn end(&mut self, outcome: CallOutcome) {
         let elapsed = self.started.elapsed();
         for watch in self.watches.iter_mut().rev() {
-            // The call has ended, and nobody waits to hear of a panic.
+            // The result of the call is final, so a panic can no longer fail it.
             let _ = guard(|| watch.end(outcome, elapsed));
         }
     }
 }
 
-/// The status of a call whose interceptor panicked.
+/// Returns the status for a call whose interceptor panicked.
 fn panicked(panicked: &Panicked) -> Status {
     Status::internal(format!("an interceptor panicked: {}", panicked.0))
 }
 
-impl Drop for Watched {
+impl Drop for CallObserver {
     fn drop(&mut self) {
         self.end(CallOutcome::Cancelled);
     }
 }
 
-debug_fields!(Watched, |it| (it.is_watched()));
+debug_fields!(CallObserver, |it| (it.has_watches()));
 
 /// Shows a call on `configuration` to the interceptors and the metrics of its manager, before it is sent.
 ///
@@ -212,14 +212,14 @@ pub(crate) fn watch<M: Method>(
     options: &mut CallOptions,
     deadline: Deadline,
     started: Instant,
-) -> Result<Watched, Status> {
+) -> Result<CallObserver, Status> {
     let Some(node) = configuration.any_node() else {
-        return Ok(Watched::default());
+        return Ok(CallObserver::default());
     };
     let called = Called {
         configuration: Some(configuration.id()),
         messages: node.message_options(),
         started,
     };
-    Watched::start::<M>(called, configuration.node_ids(), request, options, deadline)
+    CallObserver::start::<M>(called, configuration.node_ids(), request, options, deadline)
 }

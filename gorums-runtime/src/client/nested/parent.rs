@@ -1,4 +1,4 @@
-//! The call that a handler serves, which the calls of that handler inherit from.
+//! Propagates the deadline and cancellation of a handler's call to the calls that it makes.
 
 use std::cell::RefCell;
 use std::pin::Pin;
@@ -21,40 +21,40 @@ thread_local! {
     static CURRENT: RefCell<Option<Arc<dyn Served>>> = const { RefCell::new(None) };
 }
 
-/// A call that a handler serves.
+/// An incoming call, as seen by the nested calls that its handler makes.
 pub(crate) trait Served: Send + Sync {
-    /// When the call has to have ended.
     fn deadline(&self) -> Deadline;
 
-    /// Whether its caller has given up.
+    /// Returns whether the caller has cancelled the call.
     fn is_abandoned(&self) -> bool;
 
-    /// Waits until its caller has given up.
+    /// Waits until the caller cancels the call.
     fn abandoned(self: Arc<Self>) -> BoxFuture<'static, ()>;
 
-    /// Measures its handler, if anything does.
+    /// Returns the timer of the handler, if metrics are enabled.
     #[cfg(feature = "metrics")]
     fn timer(&self) -> Option<&HandlerTimer> {
         None
     }
 }
 
-/// Returns the call whose handler makes a call now, if there is one.
+/// Returns the call whose handler is being polled, if any.
 pub(crate) fn current() -> Option<Arc<dyn Served>> {
-    // The thread-local is gone while the thread ends.
+    // The thread-local may already be destroyed during thread exit.
     CURRENT.try_with(|it| it.borrow().clone()).ok().flatten()
 }
 
-/// Whether a call that is made now is made by a handler.
+/// Returns whether a handler is being polled on this thread.
 #[inline]
 pub(crate) fn is_nested() -> bool {
     CURRENT.try_with(|it| it.borrow().is_some()) == Ok(true)
 }
 
 pin_project! {
-    /// A handler, or another future that works for a call that is served. Calls that it makes inherit from that call.
+    /// A future that runs on behalf of an incoming call, which becomes the parent of any call that
+    /// the future makes.
     pub(crate) struct Serving<F> {
-        served: Option<Arc<dyn Served>>,
+        parent: Option<Arc<dyn Served>>,
         span: Span,
         #[pin]
         future: F,
@@ -62,10 +62,10 @@ pin_project! {
 }
 
 impl<F> Serving<F> {
-    /// Runs `future` for the call `served`, in `span`.
-    pub(crate) fn new(served: Arc<dyn Served>, span: Span, future: F) -> Self {
+    /// Wraps `future` so that it is polled in `span`, with `parent` as the parent call.
+    pub(crate) fn new(parent: Arc<dyn Served>, span: Span, future: F) -> Self {
         Self {
-            served: Some(served),
+            parent: Some(parent),
             span,
             future,
         }
@@ -74,9 +74,9 @@ impl<F> Serving<F> {
 
 #[cfg(feature = "metrics")]
 impl<F> Serving<F> {
-    /// Measures the handler of the call, if anything does.
+    /// Returns the timer of the handler, if metrics are enabled.
     pub(crate) fn timer(&self) -> Option<&HandlerTimer> {
-        self.served.as_ref()?.timer()
+        self.parent.as_ref()?.timer()
     }
 }
 
@@ -86,21 +86,19 @@ impl<F: Future> Future for Serving<F> {
     #[inline]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let this = self.project();
-        let _current = Current::enter(this.served);
-        match this.span.is_disabled() {
-            true => this.future.poll(cx),
-            false => {
-                let _panicking = Unwinding(this.span);
-                this.span.in_scope(|| this.future.poll(cx))
-            }
+        let _current = Current::enter(this.parent);
+        if this.span.is_disabled() {
+            return this.future.poll(cx);
         }
+        let _guard = PanicGuard(this.span);
+        this.span.in_scope(|| this.future.poll(cx))
     }
 }
 
-/// Marks a span as failed if the handler in it panics.
-struct Unwinding<'a>(&'a Span);
+/// A guard that marks a span as failed if its handler panics.
+struct PanicGuard<'a>(&'a Span);
 
-impl Drop for Unwinding<'_> {
+impl Drop for PanicGuard<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.0.record("otel.status_code", "ERROR");
@@ -113,14 +111,14 @@ impl Drop for Unwinding<'_> {
 struct Current<'a>(&'a mut Option<Arc<dyn Served>>);
 
 impl<'a> Current<'a> {
-    fn enter(served: &'a mut Option<Arc<dyn Served>>) -> Self {
-        Self::swap(served);
-        Self(served)
+    fn enter(parent: &'a mut Option<Arc<dyn Served>>) -> Self {
+        Self::swap(parent);
+        Self(parent)
     }
 
-    fn swap(served: &mut Option<Arc<dyn Served>>) {
+    fn swap(parent: &mut Option<Arc<dyn Served>>) {
         // Without the thread-local, calls inherit nothing.
-        let _ = CURRENT.try_with(|current| std::mem::swap(&mut *current.borrow_mut(), served));
+        let _ = CURRENT.try_with(|current| std::mem::swap(&mut *current.borrow_mut(), parent));
     }
 }
 
@@ -130,18 +128,18 @@ impl Drop for Current<'_> {
     }
 }
 
-/// Ready when the caller of the call that a handler serves has given up: then calls of the handler are withdrawn.
+/// A future that completes when the parent call is cancelled.
 pub(crate) struct Withdrawal(Option<BoxFuture<'static, ()>>);
 
 impl Withdrawal {
-    /// Ready when the caller of `served` has given up; never, if it serves no call.
-    pub(crate) fn with(served: Option<Arc<dyn Served>>) -> Self {
-        Self(served.map(Served::abandoned))
+    /// Watches `parent`. Without a parent, the future never completes.
+    pub(crate) fn with(parent: Option<Arc<dyn Served>>) -> Self {
+        Self(parent.map(Served::abandoned))
     }
 
-    /// The status of a call of a handler that serves nobody any more.
+    /// Returns the status for a nested call whose parent was cancelled.
     pub(crate) fn status() -> Status {
-        Status::cancelled("the caller of the call that this one serves has given up")
+        Status::cancelled("parent call was cancelled")
     }
 }
 
@@ -177,9 +175,10 @@ mod tests {
         }
 
         fn abandoned(self: Arc<Self>) -> BoxFuture<'static, ()> {
-            match self.0 {
-                0 => ready(()).boxed(),
-                _ => pending().boxed(),
+            if self.0 == 0 {
+                ready(()).boxed()
+            } else {
+                pending().boxed()
             }
         }
     }
@@ -189,18 +188,18 @@ mod tests {
     }
 
     fn is_abandoned() -> Option<bool> {
-        current().map(|served| served.is_abandoned())
+        current().map(|parent| parent.is_abandoned())
     }
 
     #[test]
-    fn a_handler_is_current_while_it_is_polled_also_within_another_and_after_a_panic() {
+    fn parent_is_restored_after_nesting_and_panics() {
         assert_eq!(is_abandoned(), None);
         let inner = serving(0, async { is_abandoned() });
         let outer = serving(1, async {
             let before = is_abandoned();
             (before, inner.await, is_abandoned())
         });
-        let seen = outer.now_or_never().expect("it waits for nothing");
+        let seen = outer.now_or_never().expect("ready");
         assert_eq!(seen, (Some(false), Some(true), Some(false)));
         assert_eq!(is_abandoned(), None);
         let panicking = serving(1, async { panic!("asked to panic") });
@@ -210,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_withdrawal_is_ready_once_the_served_call_is_abandoned() {
+    fn cancellation_follows_the_parent() {
         assert!(Withdrawal::with(None).now_or_never().is_none());
         let of = |call| Withdrawal::with(Some(Arc::new(Call(call))));
         assert!(of(1).now_or_never().is_none());

@@ -1,4 +1,4 @@
-//! The turn that a handler keeps, as the calls that it makes see it.
+//! Detects a handler that awaits a call to its own process while it blocks that call's stream.
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -14,43 +14,45 @@ use crate::rpc::NodeId;
 use crate::util::Mutex;
 
 thread_local! {
-    /// The call whose handler is being polled on this thread, if it has long kept others waiting.
+    /// The call whose handler is being polled on this thread, if it has been blocking its stream.
     static CURRENT: Cell<Option<KeptTurn>> = const { Cell::new(None) };
 }
 
-/// A call whose handler keeps its turn while later requests of the same caller wait.
+/// A call whose handler holds the dispatch slot while later requests from the same caller wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct KeptTurn {
-    /// The member that has made the call.
+    /// The member that made the call.
     pub(crate) caller: NodeId,
-    /// The call's number there.
+    /// The id that the caller assigned to the call.
     pub(crate) number: u64,
 }
 
 impl KeptTurn {
-    /// Polls the handler that keeps the turn. What a handler has spawned does not see it, but for calls with a [`Waiter`]:
-    /// nothing tells whether the handler waits for that.
+    /// Runs `poll` with this call as the current blocking call.
+    ///
+    /// Spawned tasks do not inherit it, because the handler may not be waiting for them. Spawned
+    /// calls receive it through a [`Waiter`].
     pub(crate) fn poll<T>(self, poll: impl FnOnce() -> T) -> T {
         let _reset = Reset(Self::replace(Some(self)));
         poll()
     }
 
-    /// The turn that the handler keeps that is being polled, and so waits for whoever asks.
+    /// Returns the call whose handler is being polled, if that handler is blocking its stream.
     #[inline]
     pub(crate) fn current() -> Option<Self> {
-        // The thread-local is gone while the thread ends.
+        // The thread-local may already be destroyed during thread exit.
         CURRENT.try_with(Cell::get).ok().flatten()
     }
 
-    /// Notes that the handler that is being polled has released its turn.
+    /// Records that the current handler has released its dispatch slot.
     pub(crate) fn release() {
         Self::replace(None);
     }
 
-    /// The status of a call that waits behind the handler that waits for it.
+    /// Returns the status for a call that is queued behind the handler that awaits it.
     pub(crate) fn status() -> Status {
         Status::failed_precondition(
-            "the handler that waits for this call keeps its turn, and the call can only be handled after it: call ctx.release() first",
+            "deadlock: this call is queued behind the handler that awaits it; call ctx.release() first",
         )
     }
 
@@ -62,49 +64,48 @@ impl KeptTurn {
     }
 }
 
-/// Shows a call that runs in a task of its own the turn that the handler keeps that waits for it. Does nothing for calls that
-/// no handler makes.
+/// A link from a spawned call to the handler that awaits it, so that the call can detect a
+/// self-deadlock. It is empty for calls made outside a handler.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Waiter(Option<Arc<Waiting>>);
 
 #[derive(Debug, Default)]
 struct Waiting {
-    turn: Mutex<Option<KeptTurn>>,
-    /// Wakes the task.
+    blocking: Mutex<Option<KeptTurn>>,
+    /// Wakes the call's task.
     task: AtomicWaker,
 }
 
-// Programs catch panics around calls. None leaves the waker half set.
+// Call handles must stay usable with `catch_unwind`. A panic cannot corrupt the waker.
 impl RefUnwindSafe for Waiting {}
 
 impl Waiter {
-    /// Whoever waits for a call that is made now.
     pub(crate) fn new() -> Self {
         Self(is_nested().then(Arc::default))
     }
 
-    /// Notes that the handler that is being polled waits for the call.
+    /// Records that the current handler awaits the call.
     #[inline]
-    pub(crate) fn note(&self) {
+    pub(crate) fn register(&self) {
         if let Some(waiting) = &self.0
-            && let Some(turn) = KeptTurn::current()
+            && let Some(blocking) = KeptTurn::current()
         {
-            *waiting.turn() = Some(turn);
+            *waiting.blocking() = Some(blocking);
             waiting.task.wake();
         }
     }
 
-    /// Awaits `result`, which comes from the call's task.
+    /// Awaits `result`, which the call's task produces.
     pub(crate) async fn wait<F: Future>(&self, result: F) -> F::Output {
         let mut result = pin!(result);
         poll_fn(|cx| {
-            self.note();
+            self.register();
             result.as_mut().poll(cx)
         })
         .await
     }
 
-    /// Runs the call in its task.
+    /// Drives `call` on behalf of the awaiting handler. Runs in the call's task.
     pub(crate) async fn run<F: Future>(self, call: F) -> F::Output {
         let Some(waiting) = self.0 else {
             return call.await;
@@ -112,9 +113,9 @@ impl Waiter {
         let mut call = pin!(call);
         poll_fn(|cx| {
             waiting.task.register(cx.waker());
-            let turn = waiting.turn().take();
-            match turn {
-                Some(turn) => turn.poll(|| call.as_mut().poll(cx)),
+            let blocking = waiting.blocking().take();
+            match blocking {
+                Some(blocking) => blocking.poll(|| call.as_mut().poll(cx)),
                 None => call.as_mut().poll(cx),
             }
         })
@@ -123,8 +124,8 @@ impl Waiter {
 }
 
 impl Waiting {
-    fn turn(&self) -> MutexGuard<'_, Option<KeptTurn>> {
-        self.turn.lock()
+    fn blocking(&self) -> MutexGuard<'_, Option<KeptTurn>> {
+        self.blocking.lock()
     }
 }
 
