@@ -2,6 +2,7 @@
 
 mod parent;
 mod self_deadlock;
+mod thread_scope;
 
 pub(crate) use parent::{Served, Serving, Withdrawal, current, is_nested};
 pub(crate) use self_deadlock::{KeptTurn, Waiter};

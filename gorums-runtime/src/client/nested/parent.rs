@@ -11,6 +11,7 @@ use pin_project_lite::pin_project;
 use tonic::Status;
 use tracing::Span;
 
+use super::thread_scope::ThreadScope;
 #[cfg(feature = "metrics")]
 use crate::observe::metrics::HandlerTimer;
 use crate::rpc::Deadline;
@@ -86,7 +87,7 @@ impl<F: Future> Future for Serving<F> {
     #[inline]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let this = self.project();
-        let _current = Current::enter(this.parent);
+        let _scope = ThreadScope::enter(&CURRENT, this.parent);
         if this.span.is_disabled() {
             return this.future.poll(cx);
         }
@@ -104,27 +105,6 @@ impl Drop for PanicGuard<'_> {
             self.0.record("otel.status_code", "ERROR");
             self.0.record("error.type", "INTERNAL");
         }
-    }
-}
-
-/// Makes a call the current one of this thread until it is dropped. The handler's slot holds the one before meanwhile.
-struct Current<'a>(&'a mut Option<Arc<dyn Served>>);
-
-impl<'a> Current<'a> {
-    fn enter(parent: &'a mut Option<Arc<dyn Served>>) -> Self {
-        Self::swap(parent);
-        Self(parent)
-    }
-
-    fn swap(parent: &mut Option<Arc<dyn Served>>) {
-        // Without the thread-local, calls inherit nothing.
-        let _ = CURRENT.try_with(|current| std::mem::swap(&mut *current.borrow_mut(), parent));
-    }
-}
-
-impl Drop for Current<'_> {
-    fn drop(&mut self) {
-        Self::swap(self.0);
     }
 }
 

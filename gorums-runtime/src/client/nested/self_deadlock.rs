@@ -1,21 +1,22 @@
 //! Detects a handler that awaits a call to its own process while it blocks that call's stream.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::future::poll_fn;
 use std::panic::RefUnwindSafe;
 use std::pin::pin;
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
 
 use futures::task::AtomicWaker;
 use tonic::Status;
 
 use super::parent::is_nested;
+use super::thread_scope::ThreadScope;
 use crate::rpc::NodeId;
 use crate::util::Mutex;
 
 thread_local! {
     /// The call whose handler is being polled on this thread, if it has been blocking its stream.
-    static CURRENT: Cell<Option<KeptTurn>> = const { Cell::new(None) };
+    static CURRENT: RefCell<Option<KeptTurn>> = const { RefCell::new(None) };
 }
 
 /// A call whose handler holds the dispatch slot while later requests from the same caller wait.
@@ -33,20 +34,20 @@ impl KeptTurn {
     /// Spawned tasks do not inherit it, because the handler may not be waiting for them. Spawned
     /// calls receive it through a [`Waiter`].
     pub(crate) fn poll<T>(self, poll: impl FnOnce() -> T) -> T {
-        let _reset = Reset(Self::replace(Some(self)));
+        let mut slot = Some(self);
+        let _scope = ThreadScope::enter(&CURRENT, &mut slot);
         poll()
     }
 
     /// Returns the call whose handler is being polled, if that handler is blocking its stream.
     #[inline]
     pub(crate) fn current() -> Option<Self> {
-        // The thread-local may already be destroyed during thread exit.
-        CURRENT.try_with(Cell::get).ok().flatten()
+        CURRENT.with_borrow(|current| *current)
     }
 
     /// Records that the current handler has released its dispatch slot.
     pub(crate) fn release() {
-        Self::replace(None);
+        CURRENT.set(None);
     }
 
     /// Returns the status for a call that is queued behind the handler that awaits it.
@@ -54,13 +55,6 @@ impl KeptTurn {
         Status::failed_precondition(
             "deadlock: this call is queued behind the handler that awaits it; call ctx.release() first",
         )
-    }
-
-    fn replace(next: Option<Self>) -> Option<Self> {
-        CURRENT
-            .try_with(|current| current.replace(next))
-            .ok()
-            .flatten()
     }
 }
 
@@ -90,7 +84,7 @@ impl Waiter {
         if let Some(waiting) = &self.0
             && let Some(blocking) = KeptTurn::current()
         {
-            *waiting.blocking() = Some(blocking);
+            *waiting.blocking.lock() = Some(blocking);
             waiting.task.wake();
         }
     }
@@ -113,27 +107,12 @@ impl Waiter {
         let mut call = pin!(call);
         poll_fn(|cx| {
             waiting.task.register(cx.waker());
-            let blocking = waiting.blocking().take();
+            let blocking = waiting.blocking.lock().take();
             match blocking {
                 Some(blocking) => blocking.poll(|| call.as_mut().poll(cx)),
                 None => call.as_mut().poll(cx),
             }
         })
         .await
-    }
-}
-
-impl Waiting {
-    fn blocking(&self) -> MutexGuard<'_, Option<KeptTurn>> {
-        self.blocking.lock()
-    }
-}
-
-/// Puts back what was current, also after a panic.
-struct Reset(Option<KeptTurn>);
-
-impl Drop for Reset {
-    fn drop(&mut self) {
-        KeptTurn::replace(self.0);
     }
 }
