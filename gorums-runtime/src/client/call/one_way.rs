@@ -7,7 +7,7 @@ use futures::FutureExt;
 use tokio::time::Instant;
 
 use super::error::MulticastError;
-use super::one_way_send::{PendingSend, Sealed};
+use super::one_way_send::{PendingSend, encode};
 use super::stub::{CallArgs, Caller, NodeCaller};
 use crate::client::fan_out::{CallObserver, Called, watch};
 use crate::client::nested::Withdrawal;
@@ -171,18 +171,17 @@ impl<M: Method> MulticastCall<M> {
                 let mut address = |node: &Node| {
                     let sealed = match &mut per_node {
                         None => shared
-                            .get_or_insert_with(|| Sealed::new(node, &request, &envelope))
+                            .get_or_insert_with(|| encode(node, &request, &envelope))
                             .clone(),
-                        Some(per_node) => {
-                            Sealed::new(node, &per_node(&request, node.id())?, &envelope)
-                        }
+                        Some(per_node) => encode(node, &per_node(&request, node.id())?, &envelope),
                     };
                     Some((node.clone(), sealed))
                 };
                 let sending = span.in_scope(|| {
                     let requests = configuration.nodes().filter_map(&mut address);
                     let requests = guard(|| requests.collect::<Vec<_>>())?.into_iter();
-                    let sending = requests.map(|(node, it)| PendingSend::start(node, it, deadline));
+                    let sending =
+                        requests.map(|(node, it)| PendingSend::start(node, it, &envelope));
                     Ok(sending.collect())
                 });
                 (sending, observer)
@@ -246,8 +245,8 @@ impl Unicast {
         let (sending, observer) = match observer {
             Ok(observer) => {
                 let sending = span.in_scope(|| {
-                    let request = Sealed::new(&node, &request, &envelope);
-                    PendingSend::start(node, request, deadline)
+                    let request = encode(&node, &request, &envelope);
+                    PendingSend::start(node, request, &envelope)
                 });
                 (sending, observer)
             }

@@ -13,13 +13,14 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 use tracing::Instrument;
 
+use crate::client::fan_out::Encoded;
 use crate::client::grpc::EncodedRequest;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::stream::Sender;
-use crate::rpc::{Alarm, Deadline, Envelope, HandedOver, NodeId, Receipt, Transport};
+use crate::rpc::{Alarm, Deadline, Envelope, HandedOver, NodeId, Receipt};
 use crate::util::debug_fields;
-use crate::wire::{CallNumber, Frame, Head, Queue};
+use crate::wire::{CallNumber, Queue};
 
 /// A one-way request that is waiting to be handed to the transport.
 pub(super) struct PendingSend {
@@ -32,34 +33,9 @@ pub(super) struct PendingSend {
     cancel: Option<CancelHandle>,
 }
 
-/// An encoded one-way request, for any number of nodes.
-#[derive(Clone)]
-pub(super) enum Sealed {
-    /// A message on the node stream.
-    OnStream(CallNumber, Result<Frame, Status>),
-    /// A message on a client stream.
-    Message(EncodedRequest),
-    /// A call of its own.
-    Call(EncodedRequest),
-}
-
-impl Sealed {
-    /// Encodes `request` in `envelope` for nodes like `node`.
-    pub(super) fn new(node: &Node, request: &impl Message, envelope: &Envelope) -> Self {
-        let options = node.message_options();
-        if node.transport() == Transport::NodeStream {
-            let number = node.stream().numbers().one_way();
-            let head = Head::of_request(number, envelope);
-            let frame = head.with_request(request, options.max_message_size);
-            return Self::OnStream(number, frame);
-        }
-        let encoded = EncodedRequest::new(envelope, request, options);
-        if envelope.method.streams_requests() {
-            Self::Message(encoded)
-        } else {
-            Self::Call(encoded)
-        }
-    }
+/// Encodes a one-way request with a new id.
+pub(super) fn encode(node: &Node, request: &impl Message, envelope: &Envelope) -> Encoded {
+    Encoded::new(node, node.stream().numbers().one_way(), request, envelope)
 }
 
 /// A handle for cancelling an unsent request.
@@ -73,20 +49,23 @@ enum CancelHandle {
 
 impl PendingSend {
     /// Enqueues the request, or spawns a task to send it.
-    pub(super) fn start(node: Node, request: Sealed, deadline: Deadline) -> Self {
+    pub(super) fn start(node: Node, request: Encoded, envelope: &Envelope) -> Self {
+        let deadline = envelope.deadline;
         let start = Instant::now();
         let (notifier, sent) = Receipt::until(deadline);
         let queued = match request {
             _ if node.info().is_closed() || node.info().drain.has_begun() => {
                 Err(node.info().ended())
             }
-            Sealed::Call(request) => return Self::call(node, request, deadline),
-            Sealed::Message(request) => {
+            Encoded::Grpc(request) if !envelope.method.streams_requests() => {
+                return Self::call(node, request, deadline);
+            }
+            Encoded::Grpc(request) => {
                 let number = node.stream().numbers().one_way();
                 let queued = request.send_message(node.message_streams(), number, notifier);
                 queued.map(|(queue, had_capacity)| (number, Some(queue), had_capacity))
             }
-            Sealed::OnStream(number, frame) => frame
+            Encoded::NodeStream(number, frame) => frame
                 .and_then(|frame| {
                     let sender = Sender::OneWay(number, notifier);
                     node.stream().send_or_wait(frame, sender)

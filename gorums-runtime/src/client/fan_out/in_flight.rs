@@ -9,9 +9,10 @@ use smallvec::SmallVec;
 use tokio::time::Instant;
 use tonic::Status;
 
+use super::encoded::Encoded;
 use super::grpc::{Rpc, Rpcs, finish};
 use crate::client::configuration::Configuration;
-use crate::client::grpc::{EncodedReply, EncodedRequest};
+use crate::client::grpc::EncodedReply;
 use crate::client::nested::KeptTurn;
 use crate::client::node::{Node, same_server};
 use crate::client::node_state::NodeError;
@@ -20,7 +21,7 @@ use crate::client::stream::{Event, Inbox, Mail, Reply, Request, Sender};
 use crate::observe::telemetry;
 use crate::rpc::status::never_sent;
 use crate::rpc::{Deadline, Envelope, MethodDescriptor, NodeId, ServerId, Transport};
-use crate::wire::{CallNumber, Frame, Head, Payload};
+use crate::wire::{CallNumber, Payload};
 
 /// The requests of one call, on either transport.
 ///
@@ -56,12 +57,6 @@ enum Source {
     Grpc(Box<Rpcs>),
     /// The call has ended, or was rejected before it was sent.
     None,
-}
-
-/// An encoded request, for any number of nodes.
-enum Sealed {
-    Message(Result<Frame, Status>),
-    Rpc(EncodedRequest),
 }
 
 impl InFlight {
@@ -138,29 +133,21 @@ impl InFlight {
             return Vec::new();
         };
         let Some(per_node) = per_node else {
-            self.send_all(&self.seal(request, envelope, first), nodes);
+            self.send_all(&Encoded::new(first, self.number, request, envelope), nodes);
             return Vec::new();
         };
         let (sent_at, mut skipped) = (self.send_time(), Vec::new());
         for index in nodes.indices(self.configuration.size()) {
             let node = self.node(index);
             match per_node(request, node.id()) {
-                Some(request) => self.send(&self.seal(&request, envelope, node), index, sent_at),
+                Some(request) => {
+                    let request = Encoded::new(self.node(0), self.number, &request, envelope);
+                    self.send(&request, index, sent_at);
+                }
                 None => skipped.push(node.id()),
             }
         }
         skipped
-    }
-
-    /// Encodes a request for nodes like `node`.
-    #[inline]
-    fn seal(&self, request: &impl Message, envelope: &Envelope, node: &Node) -> Sealed {
-        let options = node.message_options();
-        if let Source::Grpc(_) = self.source {
-            return Sealed::Rpc(EncodedRequest::new(envelope, request, options));
-        }
-        let head = Head::of_request(self.number, envelope);
-        Sealed::Message(head.with_request(request, options.max_message_size))
     }
 
     /// Returns the current time, without reading the clock for the first requests of the call.
@@ -178,7 +165,7 @@ impl InFlight {
     }
 
     /// Sends the same request to each of `nodes`, in order.
-    fn send_all(&mut self, request: &Sealed, nodes: Recipients<'_>) {
+    fn send_all(&mut self, request: &Encoded, nodes: Recipients<'_>) {
         let sent_at = self.send_time();
         for index in nodes.indices(self.configuration.size()) {
             self.send(request, index, sent_at);
@@ -187,7 +174,7 @@ impl InFlight {
 
     /// Sends a request to the node at `index`. Fails the node immediately if its queue is full.
     #[inline]
-    fn send(&mut self, request: &Sealed, index: usize, sent_at: Instant) {
+    fn send(&mut self, request: &Encoded, index: usize, sent_at: Instant) {
         self.contacted += 1;
         self.pending_count += 1;
         match self.enqueue(request, index, sent_at) {
@@ -197,10 +184,10 @@ impl InFlight {
     }
 
     #[inline]
-    fn enqueue(&self, request: &Sealed, index: usize, sent_at: Instant) -> Result<(), Status> {
+    fn enqueue(&self, request: &Encoded, index: usize, sent_at: Instant) -> Result<(), Status> {
         let node = self.node(index);
         match (&self.source, request) {
-            (Source::NodeStreams(channel), Sealed::Message(frame)) => {
+            (Source::NodeStreams(channel), Encoded::NodeStream(_, frame)) => {
                 let frame = frame.as_ref().map_err(Status::clone)?;
                 let stream = node.stream();
                 if !stream.numbers().is(self.node(0).stream().numbers()) {
@@ -210,7 +197,7 @@ impl InFlight {
                 let request = Request::new(channel, index, sent_at, self.streams_replies);
                 stream.send(frame, Sender::Call(self.number, request))
             }
-            (Source::Grpc(rpcs), Sealed::Rpc(request)) => {
+            (Source::Grpc(rpcs), Encoded::Grpc(request)) => {
                 let request = request.clone();
                 rpcs.push(Rpc::new(
                     index,

@@ -1,9 +1,11 @@
 //! Sends one request to the nodes of a configuration and collects their responses.
 
+mod encoded;
 mod grpc;
 mod in_flight;
 mod observer;
 
+pub(crate) use encoded::Encoded;
 pub(crate) use in_flight::{INLINE_NODES, NodeResponse, PerNode, Recipients};
 pub(crate) use observer::{CallObserver, Called, watch};
 

@@ -1,0 +1,36 @@
+//! Encodes a request once, for any number of nodes.
+
+use prost::Message;
+use tonic::Status;
+
+use crate::client::grpc::EncodedRequest;
+use crate::client::node::Node;
+use crate::rpc::{Envelope, Transport};
+use crate::wire::{CallNumber, Frame, Head};
+
+/// A request in the encoding of its transport. An encoding error is reported when it is sent.
+#[derive(Clone)]
+pub(crate) enum Encoded {
+    NodeStream(CallNumber, Result<Frame, Status>),
+    Grpc(EncodedRequest),
+}
+
+impl Encoded {
+    /// Encodes `request` for any node of the same manager as `node`.
+    #[inline]
+    pub(crate) fn new(
+        node: &Node,
+        id: CallNumber,
+        request: &impl Message,
+        envelope: &Envelope,
+    ) -> Self {
+        let options = node.message_options();
+        match node.transport() {
+            Transport::NodeStream => {
+                let header = Head::of_request(id, envelope);
+                Self::NodeStream(id, header.with_request(request, options.max_message_size))
+            }
+            Transport::Grpc => Self::Grpc(EncodedRequest::new(envelope, request, options)),
+        }
+    }
+}
