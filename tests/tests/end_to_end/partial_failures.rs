@@ -178,16 +178,25 @@ async fn call_error_states_the_unmet_requirement() {
         cluster.network.kill(2);
         cluster.network.kill(3);
         for (outcome, why) in [
-            (majority.await.map(drop), "but 2 nodes have to"),
-            (all.await.map(drop), "but 3 nodes have to"),
-            (quorum.await.map(drop), "which is no quorum of the 3 nodes"),
-            (function.await, "which did not decide the call"),
+            (
+                majority.await.map(drop),
+                "got 1 of 2 required replies (from node 1)",
+            ),
+            (
+                all.await.map(drop),
+                "got 1 of 3 required replies (from node 1)",
+            ),
+            (
+                quorum.await.map(drop),
+                "node 1 replied, which is not a quorum of the 3 nodes",
+            ),
+            (
+                function.await,
+                "node 1 replied, which did not decide the call",
+            ),
         ] {
             let text = outcome.expect_err("one of three replies").to_string();
-            assert!(
-                text.ends_with(&format!("; node 1 replied, {why}")),
-                "{text}"
-            );
+            assert!(text.ends_with(&format!("; {why}")), "{text}");
         }
     })
     .await;

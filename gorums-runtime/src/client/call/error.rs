@@ -8,6 +8,7 @@ use std::sync::Arc;
 use tonic::Status;
 
 use super::replies::{Replies, Shortage};
+use crate::client::fan_out::{CallKind, Rejection};
 use crate::client::node_state::{Listed, NodeError};
 use crate::rpc::{CallOutcome, NodeId};
 use crate::util::{Panicked, debug_is_text};
@@ -108,6 +109,23 @@ impl QuorumCallError {
             unanswered: Vec::new(),
             contacted: None,
         }))
+    }
+
+    /// Creates the error of a call that was not sent.
+    #[cold]
+    pub(super) fn rejected(
+        method: &'static str,
+        rejection: &Rejection,
+        call: CallKind<'_>,
+    ) -> Self {
+        let (kind, errors) = match rejection {
+            Rejection::Interceptor(_) => (QuorumCallErrorKind::Incomplete, rejection.errors(call)),
+            Rejection::Closed => (QuorumCallErrorKind::Closed, Vec::new()),
+            Rejection::DeadlineExceeded => (QuorumCallErrorKind::DeadlineExceeded, Vec::new()),
+            Rejection::ParentCancelled => (QuorumCallErrorKind::Cancelled, Vec::new()),
+            Rejection::NotIdempotent => (QuorumCallErrorKind::NotIdempotent, Vec::new()),
+        };
+        Self::new(method, kind.into(), 0, errors).with_contacted(0)
     }
 
     /// Records the number of nodes that the call contacted.

@@ -3,17 +3,14 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use futures::FutureExt;
-use tokio::time::Instant;
-
 use super::error::MulticastError;
 use super::one_way_send::{PendingSend, encode};
 use super::stub::{CallArgs, Caller, NodeCaller};
-use crate::client::fan_out::{CallObserver, Called, watch};
+use crate::client::fan_out::{CallKind, CallScope, PerNode};
 use crate::client::nested::Withdrawal;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
-use crate::observe::telemetry::CallSpan;
+use crate::client::options::CallOptions;
 use crate::rpc::{CallOutcome, Envelope, Method, NodeId};
 use crate::util::{Panicked, debug_fields, guard};
 
@@ -47,44 +44,86 @@ use crate::util::{Panicked, debug_fields, guard};
 /// keep them.
 #[must_use = "dropping a multicast cancels its unsent requests; use `detach` to keep it running"]
 pub struct Multicast {
-    pub(super) method: &'static str,
+    method: &'static str,
     nodes: usize,
     sending: Vec<PendingSend>,
-    pub(super) failed: Vec<NodeError>,
+    failed: Vec<NodeError>,
     /// Set if the per-node function panicked, in which case nothing was sent.
-    pub(super) panicked: Option<Panicked>,
-    span: CallSpan,
-    observer: CallObserver,
-    withdrawal: Withdrawal,
+    panicked: Option<Panicked>,
+    scope: CallScope,
 }
 
 impl Multicast {
+    /// Starts a one-way call of either kind.
+    fn start<M: Method>(
+        kind: CallKind<'_>,
+        mut request: M::Request,
+        mut per_node: Option<PerNode<M::Request>>,
+        mut options: CallOptions,
+    ) -> Self {
+        let mut call = Self {
+            method: M::DESCRIPTOR.full_name(),
+            nodes: 0,
+            sending: Vec::new(),
+            failed: Vec::new(),
+            panicked: None,
+            scope: CallScope::new(&M::DESCRIPTOR, kind, &options),
+        };
+        let scope = &mut call.scope;
+        let _span = scope.enter();
+        if let Err(rejection) = scope.admit::<M>(kind, &mut request, &mut options) {
+            call.failed = rejection.errors(kind);
+            call.nodes = call.failed.len();
+            return call;
+        }
+        let envelope = Envelope::new::<M>(options.metadata, scope.deadline, scope.started_at);
+        let send =
+            |(node, request): (&Node, _)| PendingSend::start(node.clone(), request, &envelope);
+        if let CallKind::Unicast(node) = kind {
+            call.sending = vec![send((node, encode(node, &request, &envelope)))];
+        } else {
+            let mut shared = None;
+            let requests = kind.nodes().filter_map(|node| {
+                let encoded = match &mut per_node {
+                    Some(per_node) => encode(node, &per_node(&request, node.id())?, &envelope),
+                    None => shared
+                        .get_or_insert_with(|| encode(node, &request, &envelope))
+                        .clone(),
+                };
+                Some((node, encoded))
+            });
+            // Encode all requests first, so that nothing is sent if `per_node` panics.
+            match guard(|| requests.collect::<Vec<_>>()) {
+                Ok(requests) => call.sending = requests.into_iter().map(send).collect(),
+                Err(panic) => call.panicked = Some(panic),
+            }
+        }
+        call.nodes = call.sending.len();
+        call
+    }
+
     /// Waits until every request has been sent or has failed, and returns the failures.
-    pub(super) fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<Vec<NodeError>> {
+    fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<Vec<NodeError>> {
+        let _span = self.scope.enter();
         let is_waiting = |sending: &mut PendingSend| match sending.poll_sent(cx) {
             Poll::Pending => true,
             Poll::Ready(sent) => {
                 let status = sent.as_ref().map_err(NodeError::status);
-                self.observer.sent(sending.node_id(), status.copied());
+                self.scope.observer.sent(sending.node_id(), status.copied());
                 self.failed.extend(sent.err());
                 false
             }
         };
-        self.span.in_scope(|| self.sending.retain_mut(is_waiting));
+        self.sending.retain_mut(is_waiting);
         if !self.sending.is_empty() {
-            ready!(self.withdrawal.poll_unpin(cx));
+            ready!(self.scope.poll_parent_cancelled(cx));
             let status = Withdrawal::status();
             for mut sending in self.sending.drain(..) {
-                self.observer.sent(sending.node_id(), Err(&status));
+                self.scope.observer.sent(sending.node_id(), Err(&status));
                 self.failed.push(sending.cancel(status.clone()));
             }
         }
         Poll::Ready(std::mem::take(&mut self.failed))
-    }
-
-    pub(super) fn end(&mut self, outcome: CallOutcome) {
-        self.span.end(outcome);
-        self.observer.end(outcome);
     }
 
     /// Lets the call continue in the background.
@@ -93,9 +132,9 @@ impl Multicast {
     /// call does not keep its nodes connected: it has two seconds to finish after a node's last
     /// handle is dropped.
     pub fn detach(mut self) {
-        let sending = std::mem::take(&mut self.sending).into_iter();
-        self.span.in_scope(|| sending.for_each(PendingSend::detach));
-        self.end(CallOutcome::Detached);
+        let _span = self.scope.enter();
+        self.sending.drain(..).for_each(PendingSend::detach);
+        self.scope.end(CallOutcome::Detached);
     }
 }
 
@@ -105,14 +144,14 @@ impl Future for Multicast {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let failed = ready!(self.poll_sent(cx));
         if let Some(panicked) = self.panicked.take() {
-            self.end(CallOutcome::Panicked);
+            self.scope.end(CallOutcome::Panicked);
             return Poll::Ready(Err(MulticastError::panicked(self.method, panicked)));
         }
         if failed.is_empty() {
-            self.end(CallOutcome::Sent);
+            self.scope.end(CallOutcome::Sent);
             return Poll::Ready(Ok(()));
         }
-        self.end(CallOutcome::Failed);
+        self.scope.end(CallOutcome::Failed);
         Poll::Ready(Err(MulticastError::not_sent(
             self.method,
             self.nodes,
@@ -150,62 +189,9 @@ impl<M: Method> MulticastCall<M> {
 
     /// Sends the requests.
     pub fn start(self) -> Multicast {
-        let CallArgs {
-            configuration,
-            mut request,
-            mut per_node,
-            mut options,
-        } = self.0;
-        let (id, nodes) = (configuration.id(), configuration.size());
-        let span = CallSpan::multicast(M::DESCRIPTOR, id, nodes, options.timeout);
-        let now = Instant::now();
-        let deadline = options.deadline(now);
-        let withdrawal = options.withdrawal();
-        let observer =
-            span.in_scope(|| watch::<M>(&configuration, &mut request, &mut options, deadline, now));
-        let envelope = Envelope::new::<M>(options.metadata, deadline, now);
-        let (sending, observer) = match observer {
-            Ok(observer) => {
-                let mut shared = None;
-                // Each node's request, and none for those that are skipped.
-                let mut address = |node: &Node| {
-                    let sealed = match &mut per_node {
-                        None => shared
-                            .get_or_insert_with(|| encode(node, &request, &envelope))
-                            .clone(),
-                        Some(per_node) => encode(node, &per_node(&request, node.id())?, &envelope),
-                    };
-                    Some((node.clone(), sealed))
-                };
-                let sending = span.in_scope(|| {
-                    let requests = configuration.nodes().filter_map(&mut address);
-                    let requests = guard(|| requests.collect::<Vec<_>>())?.into_iter();
-                    let sending =
-                        requests.map(|(node, it)| PendingSend::start(node, it, &envelope));
-                    Ok(sending.collect())
-                });
-                (sending, observer)
-            }
-            Err(refusal) => {
-                let nodes = configuration.nodes().cloned();
-                let refused = nodes.map(|node| PendingSend::refused(node, refusal.clone()));
-                (Ok(refused.collect()), CallObserver::default())
-            }
-        };
-        let (sending, panicked) = match sending {
-            Ok(sending) => (sending, None),
-            Err(panicked) => (Vec::new(), Some(panicked)),
-        };
-        Multicast {
-            method: M::DESCRIPTOR.full_name(),
-            nodes: sending.len(),
-            sending,
-            failed: Vec::new(),
-            panicked,
-            span,
-            observer,
-            withdrawal,
-        }
+        let args = self.0;
+        let kind = CallKind::Multicast(&args.configuration);
+        Multicast::start::<M>(kind, args.request, args.per_node, args.options)
     }
 }
 
@@ -225,43 +211,12 @@ pub struct Unicast(Multicast);
 impl Unicast {
     /// Sends `request` to the node of `caller`. Used by generated code.
     #[doc(hidden)]
-    pub fn start<M: Method>(caller: &NodeCaller, mut request: M::Request) -> Self {
-        let mut options = caller.options().clone();
-        let now = Instant::now();
-        let deadline = options.deadline(now);
-        let withdrawal = options.withdrawal();
-        let node = caller.as_node().clone();
-        let span = CallSpan::unicast(M::DESCRIPTOR, &node.info().address(), options.timeout);
-        let called = Called {
-            configuration: None,
-            messages: node.message_options(),
-            started: now,
-        };
-        let nodes = std::iter::once(node.id());
-        let observer = span.in_scope(|| {
-            CallObserver::start::<M>(called, nodes, &mut request, &mut options, deadline)
-        });
-        let envelope = Envelope::new::<M>(options.metadata, deadline, now);
-        let (sending, observer) = match observer {
-            Ok(observer) => {
-                let sending = span.in_scope(|| {
-                    let request = encode(&node, &request, &envelope);
-                    PendingSend::start(node, request, &envelope)
-                });
-                (sending, observer)
-            }
-            Err(refusal) => (PendingSend::refused(node, refusal), CallObserver::default()),
-        };
-        Self(Multicast {
-            method: M::DESCRIPTOR.full_name(),
-            nodes: 1,
-            sending: vec![sending],
-            failed: Vec::new(),
-            panicked: None,
-            span,
-            observer,
-            withdrawal,
-        })
+    pub fn start<M: Method>(caller: &NodeCaller, request: M::Request) -> Self {
+        let (kind, options) = (
+            CallKind::Unicast(caller.as_node()),
+            caller.options().clone(),
+        );
+        Self(Multicast::start::<M>(kind, request, None, options))
     }
 
     /// Lets the call continue in the background. See [`Multicast::detach`].
@@ -276,7 +231,7 @@ impl Future for Unicast {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let error = ready!(self.0.poll_sent(cx)).pop();
         let outcome = error.as_ref().map_or(CallOutcome::Sent, Into::into);
-        self.0.end(outcome);
+        self.0.scope.end(outcome);
         Poll::Ready(error.map_or(Ok(()), Err))
     }
 }

@@ -88,7 +88,7 @@ impl PendingSend {
     }
 
     /// Creates a request that has already failed with `status`.
-    pub(super) fn refused(node: Node, status: Status) -> Self {
+    fn refused(node: Node, status: Status) -> Self {
         let (notifier, sent) = Receipt::new();
         notifier.sign(Err(status));
         Self {

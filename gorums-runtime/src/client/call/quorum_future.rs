@@ -9,7 +9,6 @@ use std::task::{Context, Poll, ready};
 use futures::{FutureExt, StreamExt};
 use prost::Message;
 use smallvec::SmallVec;
-use tokio::time::Instant;
 use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::{Code, Status};
 
@@ -20,11 +19,11 @@ use super::poll_budget::PollBudget;
 use super::quorum::QuorumCall;
 use super::replies::{Replies, ReplyLimitExceeded};
 use super::stub::CallArgs;
-use crate::client::fan_out::{FanOut, INLINE_NODES, NodeResponse, PerNode, Recipients};
-use crate::client::nested::Withdrawal;
+use crate::client::fan_out::{
+    CallKind, CallScope, FanOut, INLINE_NODES, NodeResponse, PerNode, Recipients,
+};
 use crate::client::node_state::NodeError;
-use crate::observe::telemetry::CallSpan;
-use crate::rpc::{Alarm, CallOutcome, Deadline, NodeId, Transport};
+use crate::rpc::{CallOutcome, NodeId, Transport};
 use crate::util::{debug_fields, guard};
 
 /// The future of a [`QuorumCall`].
@@ -72,7 +71,7 @@ debug_fields!([M: Decide<Q>, Q] WithNodeIdsFuture<M, Q>, |it| (it.0));
 pub(super) enum FutureState<M: Decide<Q>, Q> {
     /// Holds `None` while the call is starting and after it has finished.
     Ready(Option<QuorumCall<M, Q>>),
-    RunningCall(RunningCall<M, Q>, CallSpan),
+    Running(RunningCall<M, Q>),
 }
 
 impl<M: Decide<Q>, Q> FutureState<M, Q> {
@@ -80,37 +79,22 @@ impl<M: Decide<Q>, Q> FutureState<M, Q> {
         if let Self::Ready(call) = self
             && let Some(call) = call.take()
         {
-            self.start(call)?;
+            *self = Self::Running(RunningCall::start(call)?);
         }
         // A running call is large, so it is polled in place.
-        let Self::RunningCall(running, span) = self else {
+        let Self::Running(running) = self else {
             panic!("a quorum call was polled after it ended");
         };
-        let end = ready!(span.in_scope(|| running.poll(cx)));
-        let outcome = span.in_scope(|| running.end(end));
+        let _span = running.fan_out.scope.enter();
+        let end = ready!(running.poll(cx));
+        let outcome = running.end(end);
         let ended = match &outcome {
             Ok(_) => CallOutcome::Decided,
             Err(error) => error.kind().into(),
         };
-        running.fan_out.end(ended);
-        span.end(ended);
+        running.fan_out.scope.end(ended);
         *self = Self::Ready(None);
         Poll::Ready(outcome)
-    }
-
-    #[inline]
-    fn start(&mut self, call: QuorumCall<M, Q>) -> Result<(), QuorumCallError> {
-        let (configuration, options) = (&call.args.configuration, &call.args.options);
-        let (id, nodes) = (configuration.id(), configuration.size());
-        let mut span = CallSpan::quorum_call(M::DESCRIPTOR, id, nodes, options.timeout);
-        match span.in_scope(|| RunningCall::start(call)) {
-            Ok(running) => *self = Self::RunningCall(running, span),
-            Err(error) => {
-                span.end(error.kind().into());
-                return Err(error);
-            }
-        }
-        Ok(())
     }
 }
 
@@ -118,7 +102,7 @@ impl<M: Decide<Q>, Q> fmt::Debug for FutureState<M, Q> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Ready(Some(call)) => call.fmt(f),
-            Self::RunningCall(running, _) => write!(
+            Self::Running(running) => write!(
                 f,
                 "{} (replies: {}, errors: {})",
                 M::DESCRIPTOR.full_name(),
@@ -145,9 +129,6 @@ pub(super) struct RunningCall<M: Decide<Q>, Q> {
     lost: Vec<NodeId>,
     /// Set only for thrifty calls.
     selection: Option<Box<ThriftyCall<M::Request>>>,
-    deadline: Deadline,
-    alarm: Alarm,
-    withdrawal: Withdrawal,
     /// `None` for node streams, which fail their requests when the manager closes.
     closing: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     cancel_rest: bool,
@@ -165,9 +146,10 @@ type End<T> = Result<T, Undecided>;
 impl<M: Decide<Q>, Q> RunningCall<M, Q> {
     /// Sends the requests. A thrifty call defers this to its first poll.
     fn start(call: QuorumCall<M, Q>) -> Result<Self, QuorumCallError> {
-        let error = |cause: Undecided, contacted| {
-            QuorumCallError::new(M::DESCRIPTOR.full_name(), cause, 0, Vec::new())
-                .with_contacted(contacted)
+        let method = M::DESCRIPTOR.full_name();
+        let fail = |fan_out: &mut FanOut<M::Reply>, cause: Undecided| {
+            fan_out.scope.end(cause.kind.into());
+            QuorumCallError::new(method, cause, 0, Vec::new()).with_contacted(fan_out.contacted())
         };
         let QuorumCall { args, spec } = call;
         let CallArgs {
@@ -176,26 +158,17 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
             mut per_node,
             mut options,
         } = args;
-        let now = Instant::now();
-        let deadline = options.deadline(now);
+        let kind = CallKind::Quorum(&configuration);
+        let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &options);
+        let _span = scope.enter();
+        scope
+            .admit::<M>(kind, &mut request, &mut options)
+            .map_err(|rejection| QuorumCallError::rejected(method, &rejection, kind))?;
         let cancel_rest = options.cancel_rest;
-        let withdrawal = options.withdrawal();
-        if configuration.tasks().is_closed() {
-            return Err(error(QuorumCallErrorKind::Closed.into(), 0));
-        }
-        if deadline.had_passed(now) {
-            return Err(error(QuorumCallErrorKind::DeadlineExceeded.into(), 0));
-        }
-        if options.is_withdrawn() {
-            return Err(error(QuorumCallErrorKind::Cancelled.into(), 0));
-        }
-        if options.thrifty.is_some() && !M::DESCRIPTOR.is_idempotent() {
-            return Err(error(QuorumCallErrorKind::NotIdempotent.into(), 0));
-        }
         let size = configuration.size();
         let thrifty = options.thrifty.take();
         let selection = thrifty.map(|thrifty| NodeSelection::new(thrifty, configuration.clone()));
-        let mut fan_out = FanOut::new::<M>(configuration, &mut request, options, deadline, now);
+        let mut fan_out = FanOut::new::<M>(configuration, options, scope);
         let mut replies = if M::DESCRIPTOR.streams_replies() {
             Replies::streaming(size, fan_out.reply_limit())
         } else {
@@ -204,15 +177,11 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         let mut lost = Vec::new();
         if selection.is_none() {
             lost = guard(|| fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All))
-                .map_err(|panicked| error(panicked.into(), fan_out.contacted()))?;
+                .map_err(|panicked| fail(&mut fan_out, panicked.into()))?;
             replies.skip(lost.len());
             let rest = Outstanding::new(fan_out.len(), &lost);
             if !M::reachable(&spec, &replies, &rest) {
-                fan_out.end(CallOutcome::Incomplete);
-                return Err(error(
-                    QuorumCallErrorKind::Incomplete.into(),
-                    fan_out.contacted(),
-                ));
+                return Err(fail(&mut fan_out, QuorumCallErrorKind::Incomplete.into()));
             }
         }
         let nodes = fan_out.configuration();
@@ -233,9 +202,6 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
             errors: Vec::new(),
             lost,
             selection,
-            deadline,
-            alarm: deadline.alarm(),
-            withdrawal,
             closing,
             cancel_rest,
         })
@@ -316,11 +282,12 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         {
             return Poll::Ready(Err(QuorumCallErrorKind::Closed.into()));
         }
+        let scope = &mut self.fan_out.scope;
         // On a busy runtime the timer may fire late.
-        if self.alarm.poll_unpin(cx).is_ready() || must_yield && self.deadline.has_passed() {
+        if scope.poll_deadline(cx).is_ready() || must_yield && scope.deadline.has_passed() {
             return Poll::Ready(Err(QuorumCallErrorKind::DeadlineExceeded.into()));
         }
-        if self.withdrawal.poll_unpin(cx).is_ready() {
+        if scope.poll_parent_cancelled(cx).is_ready() {
             return Poll::Ready(Err(QuorumCallErrorKind::Cancelled.into()));
         }
         if must_yield {
@@ -418,7 +385,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
             return QuorumCallErrorKind::Closed;
         }
         let late = |error: &NodeError| error.code() == Code::DeadlineExceeded;
-        if self.deadline.has_passed() && self.errors.iter().any(late) {
+        if self.fan_out.scope.deadline.has_passed() && self.errors.iter().any(late) {
             return QuorumCallErrorKind::DeadlineExceeded;
         }
         QuorumCallErrorKind::Incomplete

@@ -3,21 +3,19 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use futures::{FutureExt, Stream, StreamExt};
+use futures::{Stream, StreamExt};
 use prost::Message;
-use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use super::aggregate::AggregateCall;
 use super::poll_budget::PollBudget;
 use super::replies::Replies;
 use super::stub::CallArgs;
-use crate::client::fan_out::{FanOut, Recipients};
+use crate::client::fan_out::{CallKind, CallScope, FanOut, Recipients};
 use crate::client::nested::Withdrawal;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
-use crate::observe::telemetry::CallSpan;
-use crate::rpc::{Alarm, CallOutcome, Deadline, Method, NodeId};
+use crate::rpc::{CallOutcome, Method, NodeId};
 use crate::util::{debug_fields, guard};
 
 /// A stream of each node's reply or error, in arrival order.
@@ -68,20 +66,16 @@ pub struct Responses<M: Method>(ResponsesState<M>);
 )]
 enum ResponsesState<M: Method> {
     Ready(Option<Box<AggregateCall<M>>>),
-    RunningResponses(RunningResponses<M>),
+    Running(RunningResponses<M>),
     /// The call has finished, and these errors have not been yielded yet.
     Finished(Vec<NodeError>),
 }
 
 struct RunningResponses<M: Method> {
     fan_out: FanOut<M::Reply>,
-    alarm: Alarm,
-    deadline: Deadline,
-    withdrawal: Withdrawal,
     /// Whether a node failed because of the deadline.
     late: bool,
     budget: PollBudget,
-    span: CallSpan,
 }
 
 /// A node's reply or error.
@@ -110,7 +104,7 @@ impl<M: Method> Responses<M> {
     /// Lets the pending requests continue in the background, as after a decided quorum call.
     #[doc(alias = "detach")]
     pub fn let_go(self) {
-        if let ResponsesState::RunningResponses(mut running) = self.0 {
+        if let ResponsesState::Running(mut running) = self.0 {
             running.fan_out.detach();
             running.end(CallOutcome::Decided);
         }
@@ -122,67 +116,48 @@ impl<M: Method> RunningResponses<M> {
     ///
     /// # Errors
     ///
-    /// Returns an error for every node if the per-node function panics.
+    /// Returns an error for every node if the call is rejected or the per-node function panics.
     fn start(call: AggregateCall<M>) -> Result<Self, Vec<NodeError>> {
         let CallArgs {
             configuration,
             mut request,
             mut per_node,
-            options,
+            mut options,
         } = call.0;
-        let now = Instant::now();
-        let deadline = options.deadline(now);
-        let withdrawal = options.withdrawal();
-        let is_withdrawn = options.is_withdrawn();
-        let mut span = CallSpan::responses(
-            M::DESCRIPTOR,
-            configuration.id(),
-            configuration.size(),
-            options.timeout,
-        );
-        if is_withdrawn {
-            span.end(CallOutcome::Cancelled);
-            let error = |node: &Node| node.info().error(Withdrawal::status());
-            return Err(configuration.nodes().map(error).collect());
+        let kind = CallKind::Responses(&configuration);
+        let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &options);
+        let _span = scope.enter();
+        scope
+            .admit::<M>(kind, &mut request, &mut options)
+            .map_err(|rejection| rejection.errors(kind))?;
+        let mut fan_out = FanOut::new::<M>(configuration, options, scope);
+        if let Err(panic) =
+            guard(|| fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All))
+        {
+            fan_out.scope.end(CallOutcome::Panicked);
+            let error = |node: &Node| node.info().error(Status::internal(panic.to_string()));
+            return Err(fan_out.configuration().nodes().map(error).collect());
         }
-        let start = || {
-            let mut fan_out =
-                FanOut::new::<M>(configuration.clone(), &mut request, options, deadline, now);
-            fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All);
-            fan_out
-        };
-        let fan_out = guard(|| span.in_scope(start));
-        let fan_out = fan_out.map_err(|panicked| {
-            span.end(CallOutcome::Panicked);
-            let nodes = configuration.nodes();
-            nodes
-                .map(|node| node.info().error(Status::internal(panicked.to_string())))
-                .collect::<Vec<_>>()
-        })?;
         Ok(Self {
             fan_out,
-            alarm: deadline.alarm(),
-            deadline,
-            withdrawal,
             late: false,
             budget: PollBudget::default(),
-            span,
         })
     }
 
     /// Polls for the next response. Responses that are ready when the deadline passes still count.
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Next<M::Reply>> {
+        let _span = self.fan_out.scope.enter();
+        let deadline = self.fan_out.scope.deadline;
         if self.budget.is_exhausted() {
             // On a busy runtime the timer may fire late.
-            return match self.deadline.has_passed() {
-                true => Poll::Ready(Err(self.end_late())),
-                false => {
-                    cx.waker().wake_by_ref();
-                    Poll::Pending
-                }
-            };
+            if deadline.has_passed() {
+                return Poll::Ready(Err(self.end_late()));
+            }
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
         }
-        while let Poll::Ready(next) = self.span.in_scope(|| self.fan_out.poll_next_unpin(cx)) {
+        while let Poll::Ready(next) = self.fan_out.poll_next_unpin(cx) {
             let Some((node, arrived)) = next else {
                 self.end(if self.late {
                     CallOutcome::DeadlineExceeded
@@ -201,29 +176,26 @@ impl<M: Method> RunningResponses<M> {
             }
             // Servers enforce the deadline too, so their errors may arrive before the timer fires.
             let late = |error: &NodeError| error.code() == Code::DeadlineExceeded;
-            self.late |= outcome.as_ref().is_err_and(late) && self.deadline.has_passed();
+            self.late |= outcome.as_ref().is_err_and(late) && deadline.has_passed();
             return Poll::Ready(Ok(Some((node, outcome))));
         }
         self.budget = PollBudget::default();
-        if self.withdrawal.poll_unpin(cx).is_ready() {
-            let given_up = self
-                .span
-                .in_scope(|| self.fan_out.cancel_all(Some(&Withdrawal::status())));
+        if self.fan_out.scope.poll_parent_cancelled(cx).is_ready() {
+            let errors = self.fan_out.cancel_all(Some(&Withdrawal::status()));
             self.end(CallOutcome::Cancelled);
-            return Poll::Ready(Err(given_up));
+            return Poll::Ready(Err(errors));
         }
-        ready!(self.alarm.poll_unpin(cx));
+        ready!(self.fan_out.scope.poll_deadline(cx));
         Poll::Ready(Err(self.end_late()))
     }
 
     fn end(&mut self, outcome: CallOutcome) {
-        self.fan_out.end(outcome);
-        self.span.end(outcome);
+        self.fan_out.scope.end(outcome);
     }
 
     /// Cancels the call at its deadline and returns the errors of the pending nodes.
     fn end_late(&mut self) -> Vec<NodeError> {
-        let late = self.span.in_scope(|| self.fan_out.cancel_all(None));
+        let late = self.fan_out.cancel_all(None);
         self.end(CallOutcome::DeadlineExceeded);
         late
     }
@@ -244,13 +216,13 @@ impl<M: Method> Stream for Responses<M> {
                     };
                     match RunningResponses::start(*call) {
                         Ok(running) => {
-                            self.0 = ResponsesState::RunningResponses(running);
+                            self.0 = ResponsesState::Running(running);
                             continue;
                         }
                         Err(errors) => errors,
                     }
                 }
-                ResponsesState::RunningResponses(running) => match ready!(running.poll_next(cx)) {
+                ResponsesState::Running(running) => match ready!(running.poll_next(cx)) {
                     Ok(next) => return Poll::Ready(next),
                     Err(errors) => errors,
                 },

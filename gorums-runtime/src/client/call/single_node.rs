@@ -14,16 +14,15 @@ use tonic::Status;
 use super::not_a_future::not_a_future;
 use super::stub::NodeCaller;
 use super::task::CallTask;
-use crate::client::fan_out::{CallObserver, Called};
+use crate::client::fan_out::{CallKind, CallScope};
 use crate::client::grpc::{EncodedRequest, upload};
 use crate::client::nested::{KeptTurn, Withdrawal};
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, option_methods};
 use crate::client::stream::{Event, Inbox, Mail, Request, Sender};
-use crate::observe::telemetry::CallSpan;
 use crate::rpc::status::never_sent;
-use crate::rpc::{AnyMessage, CallOutcome, Deadline, Envelope, Method, Transport, decode};
+use crate::rpc::{AnyMessage, CallOutcome, Envelope, Method, Transport, decode};
 use crate::util::{Mutex, Panicked, debug_fields};
 use crate::wire::{CallNumber, Head};
 
@@ -143,82 +142,63 @@ impl<M: Method> NodeCall<M> {
             stream,
             mut options,
         } = self;
-        let mut span = CallSpan::node_call(M::DESCRIPTOR, &node.info().address(), options.timeout);
+        let kind = CallKind::Node(&node);
+        let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &options);
+        {
+            let _span = scope.enter();
+            scope
+                .admit::<M>(kind, &mut request, &mut options)
+                .map_err(|rejection| rejection.error(&node))?;
+        }
         let is_upload = stream.is_some();
-        let sent = Instant::now();
-        let deadline = options.deadline(sent);
-        let mut withdrawal = options.withdrawal();
-        let is_withdrawn = options.is_withdrawn();
-        let called = Called {
-            configuration: None,
-            messages: node.message_options(),
-            started: sent,
-        };
-        let id = std::iter::once(node.id());
-        let observer = span.in_scope(|| {
-            CallObserver::start::<M>(called, id, &mut request, &mut options, deadline)
-        });
-        let mut observer = match observer {
-            Ok(observer) => observer,
-            Err(refusal) => {
-                let error = node.info().error(refusal);
-                span.end((&error).into());
-                return Err(error);
-            }
-        };
-        let outcome = if node.tasks().is_closed() {
-            Err(node.info().ended())
-        } else if deadline.had_passed(sent) {
-            Err(Deadline::exceeded())
-        } else if is_withdrawn {
-            Err(Withdrawal::status())
-        } else {
+        let (sent, deadline) = (scope.started_at, scope.deadline);
+        let outcome = {
             let envelope = Envelope::of_one_request::<M>(options.metadata, deadline, sent);
             let number = node.stream().numbers().call();
             let is_on_stream = !is_upload && node.transport() == Transport::NodeStream;
-            let mut call = pin!(match is_on_stream {
-                true => {
-                    Either::Left(exchange_on_stream::<M>(&node, number, &request, &envelope))
-                }
+            let mut call = pin!(if is_on_stream {
+                Either::Left(exchange_on_stream::<M>(&node, number, &request, &envelope))
+            } else {
                 // Boxed, because this future would make every call several times larger.
-                false => Either::Right(exchange::<M>(&node, stream, &request, &envelope).boxed()),
+                Either::Right(exchange::<M>(&node, stream, &request, &envelope).boxed())
             });
-            let mut alarm = deadline.alarm();
             // `tokio::select!` yields without sending the request if the task's cooperative budget
             // is exhausted, which would let later calls overtake this one.
             poll_fn(|cx| {
-                if let Poll::Ready(outcome) = span.in_scope(|| call.as_mut().poll(cx)) {
+                let _span = scope.enter();
+                if let Poll::Ready(outcome) = call.as_mut().poll(cx) {
                     return Poll::Ready(outcome);
                 }
-                if alarm.poll_unpin(cx).is_ready() {
+                if scope.poll_deadline(cx).is_ready() {
                     return Poll::Ready(Err(if is_on_stream {
                         node.stream().late(number, sent)
                     } else {
                         node.link().late()
                     }));
                 }
-                let withdrawn = withdrawal.poll_unpin(cx);
-                withdrawn.map(|()| Err(Withdrawal::status()))
+                scope
+                    .poll_parent_cancelled(cx)
+                    .map(|()| Err(Withdrawal::status()))
             })
             .await
         };
-        let outcome = span.in_scope(|| {
-            let mut outcome = match is_upload {
-                false => node.observe(sent, outcome),
-                // The duration of an upload is not a latency sample.
-                true => outcome.map_err(|status| node.info().fail(sent, status)),
-            };
-            if let Err(rejection) = observer.node(node.id(), outcome.as_mut().map_err(|it| &*it)) {
-                outcome = Err(rejection);
-            }
-            outcome.map_err(|status| node.info().error(status))
-        });
-        let ended = match &outcome {
-            Ok(_) => CallOutcome::Answered,
-            Err(error) => error.into(),
+        let _span = scope.enter();
+        let mut outcome = if is_upload {
+            // The duration of an upload is not a latency sample.
+            outcome.map_err(|status| node.info().fail(sent, status))
+        } else {
+            node.observe(sent, outcome)
         };
-        span.in_scope(|| observer.end(ended));
-        span.end(ended);
+        let result = outcome.as_mut().map_err(|status| &*status);
+        if let Err(rejection) = scope.observer.node(node.id(), result) {
+            outcome = Err(rejection);
+        }
+        let outcome = outcome.map_err(|status| node.info().error(status));
+        scope.end(
+            outcome
+                .as_ref()
+                .map_or_else(Into::into, |_| CallOutcome::Answered),
+        );
         outcome
     }
 }

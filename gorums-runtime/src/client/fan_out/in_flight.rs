@@ -55,7 +55,7 @@ pub(super) struct InFlight {
 enum Source {
     NodeStreams(Arc<Inbox>),
     Grpc(Box<Rpcs>),
-    /// The call has ended, or was rejected before it was sent.
+    /// The call has ended.
     None,
 }
 
@@ -98,15 +98,6 @@ impl InFlight {
         }
     }
 
-    /// Fails every node with `refusal` without sending anything.
-    #[cold]
-    pub(super) fn refuse(&mut self, refusal: &Status) {
-        self.source = Source::None;
-        self.pending_count = self.configuration.size();
-        let unsent = (0..self.pending_count).map(|index| (index, refusal.clone()));
-        self.unsent = unsent.collect();
-    }
-
     #[inline]
     pub(super) fn configuration(&self) -> &Configuration {
         &self.configuration
@@ -127,9 +118,7 @@ impl InFlight {
         nodes: Recipients<'_>,
         envelope: &Envelope,
     ) -> Vec<NodeId> {
-        let first = self.configuration.any_node();
-        // A rejected call contacts no nodes.
-        let Some(first) = first.filter(|_| !matches!(self.source, Source::None)) else {
+        let Some(first) = self.configuration.any_node() else {
             return Vec::new();
         };
         let Some(per_node) = per_node else {
@@ -255,12 +244,7 @@ impl InFlight {
             }
             Event::Failed(status) => {
                 self.close(index);
-                let node = self.node(index);
-                Err(match self.source {
-                    // A local rejection is not recorded as a failure of the node.
-                    Source::None => node.info().error(status),
-                    _ => node.fail(self.sent, status),
-                })
+                Err(self.node(index).fail(self.sent, status))
             }
         };
         Poll::Ready(Some((index, response)))

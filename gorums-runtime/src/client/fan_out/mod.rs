@@ -4,10 +4,11 @@ mod encoded;
 mod grpc;
 mod in_flight;
 mod observer;
+mod scope;
 
 pub(crate) use encoded::Encoded;
 pub(crate) use in_flight::{INLINE_NODES, NodeResponse, PerNode, Recipients};
-pub(crate) use observer::{CallObserver, Called, watch};
+pub(crate) use scope::{CallKind, CallScope, Rejection};
 
 use std::marker::PhantomData;
 use std::pin::Pin;
@@ -15,14 +16,13 @@ use std::task::{Context, Poll, ready};
 
 use futures::Stream;
 use prost::Message;
-use tokio::time::Instant;
 use tonic::Status;
 
 use self::in_flight::InFlight;
 use crate::client::configuration::Configuration;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, ReplyLimit};
-use crate::rpc::{CallOutcome, Deadline, Envelope, Method, NodeId, decode};
+use crate::rpc::{Envelope, Method, NodeId, decode};
 
 /// The in-flight requests of one call, as a stream of responses in arrival order.
 ///
@@ -30,7 +30,7 @@ use crate::rpc::{CallOutcome, Deadline, Envelope, Method, NodeId, decode};
 pub(crate) struct FanOut<R> {
     requests: InFlight,
     envelope: Envelope,
-    observer: CallObserver,
+    pub(crate) scope: CallScope,
     reply: PhantomData<fn() -> R>,
 }
 
@@ -38,19 +38,13 @@ impl<R: Message + Default + 'static> FanOut<R> {
     /// Creates the fan-out. Nothing is sent until [`contact`](Self::contact) is called.
     pub(crate) fn new<M: Method<Reply = R>>(
         configuration: Configuration,
-        request: &mut M::Request,
-        mut options: CallOptions,
-        deadline: Deadline,
-        now: Instant,
+        options: CallOptions,
+        scope: CallScope,
     ) -> Self {
-        let observer = watch::<M>(&configuration, request, &mut options, deadline, now);
-        let mut requests = InFlight::new(configuration, &M::DESCRIPTOR, deadline, now);
+        let (deadline, now) = (scope.deadline, scope.started_at);
         Self {
-            observer: observer.unwrap_or_else(|refusal| {
-                requests.refuse(&refusal);
-                CallObserver::default()
-            }),
-            requests,
+            requests: InFlight::new(configuration, &M::DESCRIPTOR, deadline, now),
+            scope,
             envelope: Envelope::new::<M>(options.metadata, deadline, now),
             reply: PhantomData,
         }
@@ -96,7 +90,7 @@ impl<R: Send + 'static> FanOut<R> {
     /// node are ignored.
     pub(crate) fn fail_node(&mut self, node: NodeId, status: Status) -> Option<NodeError> {
         let error = self.requests.fail_pending(node, status);
-        error.inspect(|error| self.report_error(error))
+        error.inspect(|error| self.scope.observer.failed(error))
     }
 
     /// Cancels all pending requests and returns an error for each: `status`, or a timeout if
@@ -104,7 +98,7 @@ impl<R: Send + 'static> FanOut<R> {
     pub(crate) fn cancel_all(&mut self, status: Option<&Status>) -> Vec<NodeError> {
         let errors = self.requests.cancel_all(status);
         for error in &errors {
-            self.report_error(error);
+            self.scope.observer.failed(error);
         }
         errors
     }
@@ -112,18 +106,6 @@ impl<R: Send + 'static> FanOut<R> {
     /// Lets the pending requests continue in the background as stragglers.
     pub(crate) fn detach(&mut self) {
         self.requests.detach();
-    }
-
-    /// Reports the outcome of the call to its interceptors and metrics.
-    pub(crate) fn end(&mut self, outcome: CallOutcome) {
-        self.observer.end(outcome);
-    }
-
-    fn report_error(&mut self, error: &NodeError) {
-        // Interceptors can only reject replies, so this cannot fail.
-        let _ = self
-            .observer
-            .node::<R>(error.node_id(), Err(error.status()));
     }
 
     /// Passes a node's response through the interceptors, which may modify or reject it.
@@ -134,7 +116,7 @@ impl<R: Send + 'static> FanOut<R> {
             Ok(None) => return outcome,
             Err(error) => Err(error.status()),
         };
-        match self.observer.node(node, result) {
+        match self.scope.observer.node(node, result) {
             Ok(()) => outcome,
             Err(rejection) => self.reject(node, rejection).map_or(outcome, Err),
         }
@@ -167,7 +149,7 @@ impl<R: Message + Default + 'static> Stream for FanOut<R> {
             Ok(None) => Ok(None),
             Err(error) => Err(error),
         };
-        let response = if self.observer.has_watches() {
+        let response = if self.scope.observer.has_watches() {
             self.intercept(node, response)
         } else {
             response

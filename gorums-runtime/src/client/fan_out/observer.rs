@@ -5,14 +5,13 @@ use std::any::Any;
 use tokio::time::Instant;
 use tonic::Status;
 
-use crate::client::configuration::Configuration;
-use crate::client::options::{CallOptions, CallWatch, ClientCall, MessageOptions, NodeOutcome};
+use crate::client::node_state::NodeError;
+use crate::client::options::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 use crate::observe::metrics::CallMeter;
-use crate::rpc::{CallOutcome, ConfigurationId, Deadline, Method, NodeId};
+use crate::rpc::{CallOutcome, NodeId};
 use crate::util::{Panicked, debug_fields, guard};
 
 /// The interceptors and metrics of one call. It does not allocate if there are no interceptors.
-#[derive(Default)]
 pub(crate) struct CallObserver {
     watches: Option<Box<Watches>>,
     meter: CallMeter,
@@ -24,93 +23,36 @@ struct Watches {
     watches: Vec<Box<dyn CallWatch>>,
 }
 
-/// What is called.
-pub(crate) struct Called<'a> {
-    /// The configuration; `None` for one node.
-    pub(crate) configuration: Option<ConfigurationId>,
-    /// The options of its manager.
-    pub(crate) messages: &'a MessageOptions,
-    /// When the call began.
-    pub(crate) started: Instant,
-}
-
 impl CallObserver {
-    /// Shows a call of `M` to the interceptors, before it is sent.
-    ///
-    /// # Errors
-    ///
-    /// Why it must not be sent.
     #[inline]
-    pub(crate) fn start<M: Method>(
-        called: Called<'_>,
-        nodes: impl Iterator<Item = NodeId>,
-        request: &mut M::Request,
-        options: &mut CallOptions,
-        deadline: Deadline,
-    ) -> Result<Self, Status> {
-        let meter = &called.messages.meter;
-        let mut meter = meter.begin(M::DESCRIPTOR.full_name(), called.started);
-        if options.interceptors.is_empty() && called.messages.interceptors.is_empty() {
-            return Ok(Self {
-                watches: None,
-                meter,
-            });
-        }
-        let nodes = nodes.collect();
-        match Self::start_watches::<M>(called, nodes, request, options, deadline) {
-            Ok(watches) => Ok(Self { watches, meter }),
-            Err(refusal) => {
-                meter.end(CallOutcome::Failed as usize, CallOutcome::Failed.name());
-                Err(refusal)
-            }
+    pub(super) fn new(meter: CallMeter) -> Self {
+        Self {
+            watches: None,
+            meter,
         }
     }
 
+    /// Starts the interceptors in order, and stops at the first one that rejects the call.
     #[cold]
-    fn start_watches<M: Method>(
-        called: Called<'_>,
-        nodes: Vec<NodeId>,
-        request: &mut M::Request,
-        options: &mut CallOptions,
-        deadline: Deadline,
-    ) -> Result<Option<Box<Watches>>, Status> {
-        let mut watches = Watches {
-            started: called.started,
-            watches: Vec::new(),
-        };
-        let CallOptions {
-            interceptors,
-            metadata,
-            ..
-        } = options;
-        let mut call = ClientCall {
-            method: &M::DESCRIPTOR,
-            configuration: called.configuration,
-            nodes: &nodes,
-            deadline,
-            metadata,
-            request_len: prost::Message::encoded_len(request),
-            request,
-        };
-        let all = called
-            .messages
-            .interceptors
-            .iter()
-            .chain(interceptors.iter());
-        for interceptor in all {
-            let started = guard(|| interceptor.start(&mut call));
-            match started.unwrap_or_else(|it| Err(panicked(&it))) {
-                Ok(watch) => watches.watches.extend(watch),
-                Err(refusal) => {
-                    for node in nodes {
-                        let _ = watches.node(node, Err(&refusal));
-                    }
-                    watches.end(CallOutcome::Failed);
-                    return Err(refusal);
-                }
+    pub(super) fn intercept<'a>(
+        &mut self,
+        interceptors: impl Iterator<Item = &'a dyn ClientInterceptor>,
+        mut call: ClientCall<'_>,
+        started: Instant,
+    ) -> Result<(), Status> {
+        for interceptor in interceptors {
+            let result = guard(|| interceptor.start(&mut call));
+            if let Some(watch) = result.map_err(|panic| panicked(&panic))?? {
+                let empty = || {
+                    Box::new(Watches {
+                        started,
+                        watches: Vec::new(),
+                    })
+                };
+                self.watches.get_or_insert_with(empty).watches.push(watch);
             }
         }
-        Ok((!watches.watches.is_empty()).then(|| Box::new(watches)))
+        Ok(())
     }
 
     /// Returns whether any interceptor watches the call.
@@ -137,6 +79,11 @@ impl CallObserver {
                 watches.node(node, outcome)
             }
         }
+    }
+
+    /// Reports a node's error.
+    pub(crate) fn failed(&mut self, error: &NodeError) {
+        self.sent(error.node_id(), Err(error.status()));
     }
 
     /// Reports whether a one-way request was handed to the transport.
@@ -199,27 +146,3 @@ impl Drop for CallObserver {
 }
 
 debug_fields!(CallObserver, |it| (it.has_watches()));
-
-/// Shows a call on `configuration` to the interceptors and the metrics of its manager, before it is sent.
-///
-/// # Errors
-///
-/// Why it must not be sent.
-#[inline]
-pub(crate) fn watch<M: Method>(
-    configuration: &Configuration,
-    request: &mut M::Request,
-    options: &mut CallOptions,
-    deadline: Deadline,
-    started: Instant,
-) -> Result<CallObserver, Status> {
-    let Some(node) = configuration.any_node() else {
-        return Ok(CallObserver::default());
-    };
-    let called = Called {
-        configuration: Some(configuration.id()),
-        messages: node.message_options(),
-        started,
-    };
-    CallObserver::start::<M>(called, configuration.node_ids(), request, options, deadline)
-}

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tonic::Status;
 use tracing::Span;
 use tracing::field::Empty;
+use tracing::span::EnteredSpan;
 
 use super::TARGET;
 use crate::rpc::{
@@ -118,9 +119,10 @@ impl CallSpan {
     span_of_node!(node_call);
     span_of_node!(unicast);
 
-    /// Runs a step of the call inside its span.
-    pub(crate) fn in_scope<T>(&self, step: impl FnOnce() -> T) -> T {
-        self.0.in_scope(step)
+    /// Enters the span until the returned guard is dropped.
+    #[inline]
+    pub(crate) fn enter(&self) -> Option<EnteredSpan> {
+        (!self.0.is_none()).then(|| self.0.clone().entered())
     }
 
     /// Records how the call ended, unless it has ended before.

@@ -1,0 +1,251 @@
+//! The start and end that every kind of call shares.
+
+use std::task::{Context, Poll};
+
+use futures::FutureExt;
+use tokio::time::Instant;
+use tonic::Status;
+use tracing::span::EnteredSpan;
+
+use super::observer::CallObserver;
+use crate::client::configuration::Configuration;
+use crate::client::nested::Withdrawal;
+use crate::client::node::Node;
+use crate::client::node_state::NodeError;
+use crate::client::options::{CallOptions, ClientCall};
+use crate::observe::telemetry::CallSpan;
+use crate::rpc::status::never_sent;
+use crate::rpc::{Alarm, CallOutcome, Deadline, Method, MethodDescriptor};
+
+/// The deadline, parent cancellation, span, interceptors and metrics of one call.
+///
+/// Dropping it before [`end`](Self::end) reports the call as cancelled.
+pub(crate) struct CallScope {
+    pub(crate) started_at: Instant,
+    pub(crate) deadline: Deadline,
+    pub(crate) observer: CallObserver,
+    timer: Alarm,
+    parent_cancelled: Withdrawal,
+    span: CallSpan,
+}
+
+/// The kind of a call, with its destination.
+#[derive(Clone, Copy)]
+pub(crate) enum CallKind<'a> {
+    Quorum(&'a Configuration),
+    Responses(&'a Configuration),
+    Multicast(&'a Configuration),
+    Node(&'a Node),
+    Unicast(&'a Node),
+}
+
+/// The reason that a call failed before anything was sent.
+pub(crate) enum Rejection {
+    Interceptor(Status),
+    Closed,
+    DeadlineExceeded,
+    ParentCancelled,
+    NotIdempotent,
+}
+
+impl CallScope {
+    /// Opens the span, starts the metrics and computes the deadline. Call [`admit`](Self::admit)
+    /// before sending anything.
+    #[inline]
+    pub(crate) fn new(
+        method: &MethodDescriptor,
+        kind: CallKind<'_>,
+        options: &CallOptions,
+    ) -> Self {
+        let started_at = Instant::now();
+        let deadline = options.deadline(started_at);
+        let meter = kind.any_node().map(|node| {
+            node.message_options()
+                .meter
+                .begin(method.full_name(), started_at)
+        });
+        Self {
+            started_at,
+            deadline,
+            observer: CallObserver::new(meter.unwrap_or_default()),
+            timer: deadline.alarm(),
+            parent_cancelled: options.withdrawal(),
+            span: kind.span(*method, options),
+        }
+    }
+
+    /// Runs the interceptors and checks whether the call may be sent. A rejection ends the scope.
+    #[inline]
+    pub(crate) fn admit<M: Method>(
+        &mut self,
+        kind: CallKind<'_>,
+        request: &mut M::Request,
+        options: &mut CallOptions,
+    ) -> Result<(), Rejection> {
+        self.intercept::<M>(kind, request, options)
+            .map_err(Rejection::Interceptor)
+            .and_then(|()| self.check(&M::DESCRIPTOR, kind, options))
+            .inspect_err(|rejection| self.reject(kind, rejection))
+    }
+
+    #[inline]
+    fn intercept<M: Method>(
+        &mut self,
+        kind: CallKind<'_>,
+        request: &mut M::Request,
+        options: &mut CallOptions,
+    ) -> Result<(), Status> {
+        let Some(node) = kind.any_node() else {
+            return Ok(());
+        };
+        let (outer, inner) = (&node.message_options().interceptors, &options.interceptors);
+        if outer.is_empty() && inner.is_empty() {
+            return Ok(());
+        }
+        let nodes: Vec<_> = kind.nodes().map(Node::id).collect();
+        let call = ClientCall {
+            method: &M::DESCRIPTOR,
+            configuration: kind.configuration().map(Configuration::id),
+            nodes: &nodes,
+            deadline: self.deadline,
+            metadata: &mut options.metadata,
+            request_len: prost::Message::encoded_len(request),
+            request,
+        };
+        self.observer
+            .intercept(outer.iter().chain(inner.iter()), call, self.started_at)
+    }
+
+    #[inline]
+    fn check(
+        &self,
+        method: &MethodDescriptor,
+        kind: CallKind<'_>,
+        options: &CallOptions,
+    ) -> Result<(), Rejection> {
+        let tasks = match kind {
+            CallKind::Quorum(nodes) | CallKind::Responses(nodes) => nodes.tasks(),
+            CallKind::Node(node) => node.tasks(),
+            // A detached one-way call outlives its parent, and reports its failures on each node.
+            CallKind::Multicast(_) | CallKind::Unicast(_) => return Ok(()),
+        };
+        if tasks.is_closed() {
+            return Err(Rejection::Closed);
+        }
+        if self.deadline.had_passed(self.started_at) {
+            return Err(Rejection::DeadlineExceeded);
+        }
+        if options.is_withdrawn() {
+            return Err(Rejection::ParentCancelled);
+        }
+        if matches!(kind, CallKind::Quorum(_))
+            && options.thrifty.is_some()
+            && !method.is_idempotent()
+        {
+            return Err(Rejection::NotIdempotent);
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn reject(&mut self, kind: CallKind<'_>, rejection: &Rejection) {
+        if self.observer.has_watches() {
+            for node in kind.nodes() {
+                self.observer.failed(&rejection.error(node));
+            }
+        }
+        self.end(match (rejection, kind) {
+            (Rejection::DeadlineExceeded, _) => CallOutcome::DeadlineExceeded,
+            (Rejection::Interceptor(_) | Rejection::NotIdempotent, _) | (_, CallKind::Node(_)) => {
+                CallOutcome::Failed
+            }
+            (Rejection::Closed, _) => CallOutcome::Closed,
+            (Rejection::ParentCancelled, _) => CallOutcome::Cancelled,
+        });
+    }
+
+    /// Enters the call's span until the returned guard is dropped.
+    #[inline]
+    pub(crate) fn enter(&self) -> Option<EnteredSpan> {
+        self.span.enter()
+    }
+
+    #[inline]
+    pub(crate) fn poll_deadline(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.timer.poll_unpin(cx)
+    }
+
+    #[inline]
+    pub(crate) fn poll_parent_cancelled(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.parent_cancelled.poll_unpin(cx)
+    }
+
+    /// Reports the outcome of the call. Only the first report counts.
+    #[inline]
+    pub(crate) fn end(&mut self, outcome: CallOutcome) {
+        self.observer.end(outcome);
+        self.span.end(outcome);
+    }
+}
+
+impl<'a> CallKind<'a> {
+    fn configuration(self) -> Option<&'a Configuration> {
+        match self {
+            Self::Quorum(nodes) | Self::Responses(nodes) | Self::Multicast(nodes) => Some(nodes),
+            Self::Node(_) | Self::Unicast(_) => None,
+        }
+    }
+
+    /// Returns a node that gives access to the manager's options.
+    #[inline]
+    fn any_node(self) -> Option<&'a Node> {
+        match self {
+            Self::Node(node) | Self::Unicast(node) => Some(node),
+            _ => self.configuration()?.any_node(),
+        }
+    }
+
+    /// Returns the nodes that the call is addressed to.
+    pub(crate) fn nodes(self) -> impl Iterator<Item = &'a Node> {
+        let single = self.any_node().filter(|_| self.configuration().is_none());
+        self.configuration()
+            .into_iter()
+            .flat_map(Configuration::nodes)
+            .chain(single)
+    }
+
+    #[inline]
+    fn span(self, method: MethodDescriptor, options: &CallOptions) -> CallSpan {
+        let timeout = options.timeout;
+        match self {
+            Self::Quorum(nodes) => CallSpan::quorum_call(method, nodes.id(), nodes.size(), timeout),
+            Self::Responses(nodes) => {
+                CallSpan::responses(method, nodes.id(), nodes.size(), timeout)
+            }
+            Self::Multicast(nodes) => {
+                CallSpan::multicast(method, nodes.id(), nodes.size(), timeout)
+            }
+            Self::Node(node) => CallSpan::node_call(method, &node.info().address(), timeout),
+            Self::Unicast(node) => CallSpan::unicast(method, &node.info().address(), timeout),
+        }
+    }
+}
+
+impl Rejection {
+    /// Returns the error for `node`, without recording it as a failure of that node.
+    pub(crate) fn error(&self, node: &Node) -> NodeError {
+        let status = match self {
+            Self::Interceptor(status) => status.clone(),
+            Self::Closed => node.info().ended(),
+            Self::DeadlineExceeded => Deadline::exceeded(),
+            Self::ParentCancelled => Withdrawal::status(),
+            Self::NotIdempotent => Status::internal("the method is not declared idempotent"),
+        };
+        node.info().error(never_sent(&status))
+    }
+
+    /// Returns the error for each node of a call.
+    pub(crate) fn errors(&self, kind: CallKind<'_>) -> Vec<NodeError> {
+        kind.nodes().map(|node| self.error(node)).collect()
+    }
+}
