@@ -72,6 +72,7 @@ mod server;
 mod server_connections;
 mod shared_messages;
 mod small_messages;
+mod stale_nodes;
 mod started_call;
 mod stream_faults;
 mod stream_order;

@@ -198,7 +198,7 @@ impl PendingSend {
     /// Lets the request continue in the background. If it is waiting for capacity, drops it and
     /// reports the loss.
     pub(super) fn detach(mut self) {
-        if !self.had_capacity && !self.is_sent() {
+        if !self.had_capacity && self.sent.is_empty() {
             let status = self.node.no_room_for_one_way();
             self.node.info().observations.meter().drop_call();
             self.node.fail(self.start, status);
@@ -215,10 +215,11 @@ impl PendingSend {
     fn spawn(mut self) {
         self.node = self.node.unkept();
         let tasks = self.node.tasks().clone();
-        let outcome = async move {
-            // `poll_sent` has already recorded any failure on the node.
-            let _ = poll_fn(|cx| self.poll_sent(cx)).await;
+        let mut detached = Detached {
+            _drain: self.node.info().drain.detached.token(),
+            sending: self,
         };
+        let outcome = poll_fn(move |cx| detached.poll(cx));
         tasks.spawn(outcome.in_current_span());
     }
 
@@ -228,6 +229,32 @@ impl PendingSend {
             self.sent.try_recv(),
             Err(oneshot::error::TryRecvError::Empty)
         )
+    }
+}
+
+/// A queued message without a caller. It reports its failure even if its task is aborted because the node closes.
+struct Detached {
+    sending: PendingSend,
+    _drain: TaskTrackerToken,
+}
+
+impl Detached {
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if ready!(self.sending.poll_sent(cx)).is_err() {
+            self.sending.node.info().drain.record_loss(1);
+        }
+        Poll::Ready(())
+    }
+}
+
+impl Drop for Detached {
+    fn drop(&mut self) {
+        let sending = &mut self.sending;
+        if sending.cancel.is_some() && !matches!(sending.sent.try_recv(), Ok(Ok(()))) {
+            sending
+                .node
+                .fail(sending.start, sending.node.info().ended());
+        }
     }
 }
 

@@ -64,6 +64,7 @@ async fn drain(node: &Node) {
     let drain = &node.info().drain;
     node.stream().flush().await;
     node.message_streams().flush().await;
+    drain.detached.wait().await;
     drain.one_way.wait().await;
     drain.calls.wait().await;
 }

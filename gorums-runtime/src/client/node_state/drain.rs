@@ -12,6 +12,8 @@ pub(crate) struct Drain {
     pub(crate) calls: TaskTracker,
     /// One-way calls over plain gRPC.
     pub(crate) one_way: TaskTracker,
+    /// Detached one-way messages whose send has not yet succeeded or been reported as failed.
+    pub(crate) detached: TaskTracker,
     /// One-way messages that may have been lost since the shutdown began.
     lost: AtomicUsize,
 }
@@ -20,6 +22,7 @@ impl Drain {
     pub(crate) fn begin(&self) {
         self.calls.close();
         self.one_way.close();
+        self.detached.close();
     }
 
     pub(crate) fn has_begun(&self) -> bool {

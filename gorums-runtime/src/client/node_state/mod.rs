@@ -105,7 +105,8 @@ impl NodeInfo {
 
     fn report(&self, sent: Instant, status: Status) -> Status {
         let status = bounded(status);
-        if self.dropped.load(Ordering::SeqCst) {
+        // The manager of a removed node still has to learn what was lost with it.
+        if self.dropped.load(Ordering::SeqCst) && self.removed.get().is_none() {
             return status;
         }
         telemetry::failed(&self.address(), sent.elapsed(), &status);
