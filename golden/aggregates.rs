@@ -18,37 +18,37 @@ pub struct Count {
     pub replies: u32,
 }
 
-/// Quorum calls and node calls of the service `aggregates.Aggregates`.
+/// Quorum calls and single-node calls for the `aggregates.Aggregates` service.
 ///
 /// Nothing here needs a quorum spec.
 pub mod aggregates_gorums {
     #![allow(dead_code)]
 
-    /// The service `aggregates.Aggregates` on a configuration of nodes.
+    /// A client that calls the `aggregates.Aggregates` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct AggregatesConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl AggregatesConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -56,7 +56,7 @@ pub mod aggregates_gorums {
             self.0.node(id).map(AggregatesNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = AggregatesNode> + '_ {
             self.0.nodes().map(AggregatesNode)
         }
@@ -69,9 +69,9 @@ pub mod aggregates_gorums {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
-        /// Calls `aggregates.Aggregates/WritePerNode` on every node; the caller says how to aggregate the replies.
+        /// Calls `aggregates.Aggregates/WritePerNode` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn write_per_node(
             &self,
             request: super::Value,
@@ -83,9 +83,9 @@ pub mod aggregates_gorums {
             gorums_runtime::AggregateCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `aggregates.Aggregates/ReadAsync` on every node; the caller says how to aggregate the replies.
+        /// Calls `aggregates.Aggregates/ReadAsync` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// The call is sent as soon as the returned value is told how to aggregate the replies.
+        /// The call starts as soon as you choose an aggregation, without being awaited.
         pub fn read_async(
             &self,
             request: super::Value,
@@ -93,11 +93,11 @@ pub mod aggregates_gorums {
             gorums_runtime::AsyncCall::new(&self.0, request)
         }
 
-        /// Calls `aggregates.Aggregates/ReadQuorumCallAsync` on every node; the caller says how to aggregate the replies.
+        /// Calls `aggregates.Aggregates/ReadQuorumCallAsync` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// The call is sent as soon as the returned value is told how to aggregate the replies.
+        /// The call starts as soon as you choose an aggregation, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn read_quorum_call_async(
             &self,
             request: super::Value,
@@ -118,39 +118,39 @@ pub mod aggregates_gorums {
         }
     }
 
-    /// The service `aggregates.Aggregates` on one node.
+    /// A client that calls the `aggregates.Aggregates` service on one node.
     #[derive(Clone, Debug)]
     pub struct AggregatesNode(gorums_runtime::codegen::NodeCaller);
 
     impl AggregatesNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// The calls of the service `aggregates.Aggregates`, to be implemented by mocks: code that is generic over it is
-    /// tested without replicas.
+    /// The calls of the `aggregates.Aggregates` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
-    /// A mock implements the functions that its test needs. The others panic.
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
     pub trait AggregatesCalls: Send + Sync {
-        /// The same service, with `options` for each call made through the returned value.
+        /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
@@ -158,7 +158,7 @@ pub mod aggregates_gorums {
             gorums_runtime::codegen::not_mocked("AggregatesCalls::with_options")
         }
 
-        /// Makes the call [`AggregatesConfiguration::read_qc`], for the replies that `aggregation` wants.
+        /// Calls [`AggregatesConfiguration::read_qc`] and collects replies until `aggregation` is satisfied.
         fn read_qc(
             &self,
             request: super::Value,
@@ -172,7 +172,7 @@ pub mod aggregates_gorums {
             gorums_runtime::codegen::not_mocked_future("AggregatesCalls::read_qc")
         }
 
-        /// Makes the call [`AggregatesConfiguration::write_per_node`], for the replies that `aggregation` wants.
+        /// Calls [`AggregatesConfiguration::write_per_node`] and collects replies until `aggregation` is satisfied.
         fn write_per_node(
             &self,
             request: super::Value,
@@ -190,7 +190,7 @@ pub mod aggregates_gorums {
             gorums_runtime::codegen::not_mocked_future("AggregatesCalls::write_per_node")
         }
 
-        /// Makes the call [`AggregatesConfiguration::read_async`], for the replies that `aggregation` wants.
+        /// Calls [`AggregatesConfiguration::read_async`] and collects replies until `aggregation` is satisfied.
         fn read_async(
             &self,
             request: super::Value,
@@ -204,7 +204,7 @@ pub mod aggregates_gorums {
             gorums_runtime::codegen::not_mocked_future("AggregatesCalls::read_async")
         }
 
-        /// Makes the call [`AggregatesConfiguration::read_quorum_call_async`], for the replies that `aggregation` wants.
+        /// Calls [`AggregatesConfiguration::read_quorum_call_async`] and collects replies until `aggregation` is satisfied.
         fn read_quorum_call_async(
             &self,
             request: super::Value,
@@ -224,7 +224,7 @@ pub mod aggregates_gorums {
             )
         }
 
-        /// Makes the call [`AggregatesConfiguration::watch`], for the replies that `aggregation` wants.
+        /// Calls [`AggregatesConfiguration::watch`] and collects replies until `aggregation` is satisfied.
         fn watch(
             &self,
             request: super::Value,
@@ -318,9 +318,9 @@ pub mod aggregates_gorums {
         }
     }
 
-    /// What a replica of the service `aggregates.Aggregates` does with each call.
+    /// The request handlers of a `aggregates.Aggregates` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait AggregatesReplica: Send + Sync + 'static {
         /// Reads the values of the nodes.
         fn read_qc(
@@ -360,7 +360,7 @@ pub mod aggregates_gorums {
 
         /// Each node streams its values.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn watch(
             &self,
             ctx: &gorums_runtime::Context,
@@ -371,7 +371,7 @@ pub mod aggregates_gorums {
         > + Send;
     }
 
-    /// The service `aggregates.Aggregates` as a type.
+    /// The marker type of the `aggregates.Aggregates` service.
     #[derive(Clone, Copy, Debug)]
     pub struct AggregatesService;
 
@@ -390,12 +390,12 @@ pub mod aggregates_gorums {
         }
     }
 
-    /// A [`AggregatesReplica`] as a service of a server.
+    /// Wraps a [`AggregatesReplica`] so that it can be added to a server.
     pub type AggregatesReplicaServer = gorums_runtime::server::ReplicaServer<
         AggregatesService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `aggregates.Aggregates/ReadQC`
         #[derive(Clone, Copy, Debug)]
@@ -461,15 +461,15 @@ pub mod aggregates_gorums {
     impl gorums_runtime::calls::Idempotent for methods::Watch {}
 }
 
-/// Quorum calls and node calls of the service `aggregates.Mixed`.
+/// Quorum calls and single-node calls for the `aggregates.Mixed` service.
 ///
 /// One method has a quorum function, the other has none.
 pub mod mixed_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `aggregates.Mixed`.
+    /// The quorum functions of the `aggregates.Mixed` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `aggregates.Mixed`",
@@ -477,7 +477,7 @@ pub mod mixed_gorums {
         note = "add one with `with_spec`: `MixedConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait MixedQuorumSpec: Send + Sync + 'static {
-        /// Decides [`MixedConfiguration::count`].
+        /// Computes the result of [`MixedConfiguration::count`].
         fn count_qf(
             &self,
             request: &super::Value,
@@ -485,7 +485,7 @@ pub mod mixed_gorums {
         ) -> Option<super::Count>;
     }
 
-    /// The service `aggregates.Mixed` on a configuration of nodes.
+    /// A client that calls the `aggregates.Mixed` service on a set of nodes.
     pub struct MixedConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for MixedConfiguration<Q> {
@@ -501,39 +501,39 @@ pub mod mixed_gorums {
     }
 
     impl MixedConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> MixedConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`MixedQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`MixedQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> MixedConfiguration<S> {
             MixedConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -541,12 +541,12 @@ pub mod mixed_gorums {
             self.0.node(id).map(MixedNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = MixedNode> + '_ {
             self.0.nodes().map(MixedNode)
         }
 
-        /// Calls `aggregates.Mixed/Count` on every node; [`MixedQuorumSpec::count_qf`] decides.
+        /// Calls `aggregates.Mixed/Count` on every node; [`MixedQuorumSpec::count_qf`] computes the result.
         pub fn count(
             &self,
             request: super::Value,
@@ -557,7 +557,7 @@ pub mod mixed_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `aggregates.Mixed/Read` on every node; the caller says how to aggregate the replies.
+        /// Calls `aggregates.Mixed/Read` on every node; the caller chooses how to aggregate the replies.
         pub fn read(
             &self,
             request: super::Value,
@@ -566,39 +566,39 @@ pub mod mixed_gorums {
         }
     }
 
-    /// The service `aggregates.Mixed` on one node.
+    /// A client that calls the `aggregates.Mixed` service on one node.
     #[derive(Clone, Debug)]
     pub struct MixedNode(gorums_runtime::codegen::NodeCaller);
 
     impl MixedNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// The calls of the service `aggregates.Mixed`, to be implemented by mocks: code that is generic over it is
-    /// tested without replicas.
+    /// The calls of the `aggregates.Mixed` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
-    /// A mock implements the functions that its test needs. The others panic.
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
     pub trait MixedCalls: Send + Sync {
-        /// The same service, with `options` for each call made through the returned value.
+        /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
@@ -606,7 +606,7 @@ pub mod mixed_gorums {
             gorums_runtime::codegen::not_mocked("MixedCalls::with_options")
         }
 
-        /// Makes the call [`MixedConfiguration::count`].
+        /// Calls [`MixedConfiguration::count`].
         fn count(
             &self,
             request: super::Value,
@@ -616,7 +616,7 @@ pub mod mixed_gorums {
             gorums_runtime::codegen::not_mocked_future("MixedCalls::count")
         }
 
-        /// Makes the call [`MixedConfiguration::read`], for the replies that `aggregation` wants.
+        /// Calls [`MixedConfiguration::read`] and collects replies until `aggregation` is satisfied.
         fn read(
             &self,
             request: super::Value,
@@ -659,9 +659,9 @@ pub mod mixed_gorums {
         }
     }
 
-    /// What a replica of the service `aggregates.Mixed` does with each call.
+    /// The request handlers of a `aggregates.Mixed` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait MixedReplica: Send + Sync + 'static {
         /// Handles `aggregates.Mixed/Count`.
         fn count(
@@ -682,7 +682,7 @@ pub mod mixed_gorums {
         > + Send;
     }
 
-    /// The service `aggregates.Mixed` as a type.
+    /// The marker type of the `aggregates.Mixed` service.
     #[derive(Clone, Copy, Debug)]
     pub struct MixedService;
 
@@ -696,10 +696,10 @@ pub mod mixed_gorums {
         }
     }
 
-    /// A [`MixedReplica`] as a service of a server.
+    /// Wraps a [`MixedReplica`] so that it can be added to a server.
     pub type MixedReplicaServer = gorums_runtime::server::ReplicaServer<MixedService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `aggregates.Mixed/Count`
         #[derive(Clone, Copy, Debug)]
@@ -732,15 +732,15 @@ pub mod mixed_gorums {
     }
 }
 
-/// Quorum calls and node calls of the service `aggregates.Deciding`.
+/// Quorum calls and single-node calls for the `aggregates.Deciding` service.
 ///
-/// Quorum functions of all calls whose caller would aggregate otherwise.
+/// A custom return type replaces the caller's aggregation with a quorum function.
 pub mod deciding_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `aggregates.Deciding`.
+    /// The quorum functions of the `aggregates.Deciding` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `aggregates.Deciding`",
@@ -748,21 +748,21 @@ pub mod deciding_gorums {
         note = "add one with `with_spec`: `DecidingConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait DecidingQuorumSpec: Send + Sync + 'static {
-        /// Decides [`DecidingConfiguration::count_of_each`].
+        /// Computes the result of [`DecidingConfiguration::count_of_each`].
         fn count_of_each_qf(
             &self,
             request: &super::Value,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<super::Count>;
 
-        /// Decides [`DecidingConfiguration::count_async`].
+        /// Computes the result of [`DecidingConfiguration::count_async`].
         fn count_async_qf(
             &self,
             request: &super::Value,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<super::Count>;
 
-        /// Decides [`DecidingConfiguration::count_stream`].
+        /// Computes the result of [`DecidingConfiguration::count_stream`].
         fn count_stream_qf(
             &self,
             request: &super::Value,
@@ -770,7 +770,7 @@ pub mod deciding_gorums {
         ) -> Option<super::Count>;
     }
 
-    /// The service `aggregates.Deciding` on a configuration of nodes.
+    /// A client that calls the `aggregates.Deciding` service on a set of nodes.
     pub struct DecidingConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for DecidingConfiguration<Q> {
@@ -786,39 +786,39 @@ pub mod deciding_gorums {
     }
 
     impl DecidingConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> DecidingConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`DecidingQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`DecidingQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> DecidingConfiguration<S> {
             DecidingConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -826,14 +826,14 @@ pub mod deciding_gorums {
             self.0.node(id).map(DecidingNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = DecidingNode> + '_ {
             self.0.nodes().map(DecidingNode)
         }
 
-        /// The quorum function sees the request in any case.
+        /// The quorum function always receives the request.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn count_of_each(
             &self,
             request: super::Value,
@@ -848,9 +848,9 @@ pub mod deciding_gorums {
             gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `aggregates.Deciding/CountAsync` on every node; [`DecidingQuorumSpec::count_async_qf`] decides.
+        /// Calls `aggregates.Deciding/CountAsync` on every node; [`DecidingQuorumSpec::count_async_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn count_async(
             &self,
             request: super::Value,
@@ -862,7 +862,7 @@ pub mod deciding_gorums {
                 .start()
         }
 
-        /// Calls `aggregates.Deciding/CountStream` on every node; [`DecidingQuorumSpec::count_stream_qf`] decides.
+        /// Calls `aggregates.Deciding/CountStream` on every node; [`DecidingQuorumSpec::count_stream_qf`] computes the result.
         pub fn count_stream(
             &self,
             request: super::Value,
@@ -874,39 +874,39 @@ pub mod deciding_gorums {
         }
     }
 
-    /// The service `aggregates.Deciding` on one node.
+    /// A client that calls the `aggregates.Deciding` service on one node.
     #[derive(Clone, Debug)]
     pub struct DecidingNode(gorums_runtime::codegen::NodeCaller);
 
     impl DecidingNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// The calls of the service `aggregates.Deciding`, to be implemented by mocks: code that is generic over it is
-    /// tested without replicas.
+    /// The calls of the `aggregates.Deciding` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
-    /// A mock implements the functions that its test needs. The others panic.
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
     pub trait DecidingCalls: Send + Sync {
-        /// The same service, with `options` for each call made through the returned value.
+        /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
@@ -914,7 +914,7 @@ pub mod deciding_gorums {
             gorums_runtime::codegen::not_mocked("DecidingCalls::with_options")
         }
 
-        /// Makes the call [`DecidingConfiguration::count_of_each`].
+        /// Calls [`DecidingConfiguration::count_of_each`].
         fn count_of_each(
             &self,
             request: super::Value,
@@ -928,7 +928,7 @@ pub mod deciding_gorums {
             gorums_runtime::codegen::not_mocked_future("DecidingCalls::count_of_each")
         }
 
-        /// Makes the call [`DecidingConfiguration::count_async`].
+        /// Calls [`DecidingConfiguration::count_async`].
         fn count_async(
             &self,
             request: super::Value,
@@ -938,7 +938,7 @@ pub mod deciding_gorums {
             gorums_runtime::codegen::not_mocked_future("DecidingCalls::count_async")
         }
 
-        /// Makes the call [`DecidingConfiguration::count_stream`].
+        /// Calls [`DecidingConfiguration::count_stream`].
         fn count_stream(
             &self,
             request: super::Value,
@@ -988,11 +988,11 @@ pub mod deciding_gorums {
         }
     }
 
-    /// What a replica of the service `aggregates.Deciding` does with each call.
+    /// The request handlers of a `aggregates.Deciding` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait DecidingReplica: Send + Sync + 'static {
-        /// The quorum function sees the request in any case.
+        /// The quorum function always receives the request.
         fn count_of_each(
             &self,
             ctx: &gorums_runtime::Context,
@@ -1012,7 +1012,7 @@ pub mod deciding_gorums {
 
         /// Handles `aggregates.Deciding/CountStream`.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn count_stream(
             &self,
             ctx: &gorums_runtime::Context,
@@ -1023,7 +1023,7 @@ pub mod deciding_gorums {
         > + Send;
     }
 
-    /// The service `aggregates.Deciding` as a type.
+    /// The marker type of the `aggregates.Deciding` service.
     #[derive(Clone, Copy, Debug)]
     pub struct DecidingService;
 
@@ -1040,12 +1040,12 @@ pub mod deciding_gorums {
         }
     }
 
-    /// A [`DecidingReplica`] as a service of a server.
+    /// Wraps a [`DecidingReplica`] so that it can be added to a server.
     pub type DecidingReplicaServer = gorums_runtime::server::ReplicaServer<
         DecidingService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `aggregates.Deciding/CountOfEach`
         #[derive(Clone, Copy, Debug)]
@@ -1113,37 +1113,37 @@ pub mod deciding_gorums {
     }
 }
 
-/// Quorum calls and node calls of the service `aggregates.Named`.
+/// Quorum calls and single-node calls for the `aggregates.Named` service.
 ///
-/// Methods that are called like functions of the generated types, and a keyword.
+/// Methods that are named like functions of the generated types, and a keyword.
 pub mod named_gorums {
     #![allow(dead_code)]
 
-    /// The service `aggregates.Named` on a configuration of nodes.
+    /// A client that calls the `aggregates.Named` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct NamedConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl NamedConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -1151,14 +1151,14 @@ pub mod named_gorums {
             self.0.node(id).map(NamedNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = NamedNode> + '_ {
             self.0.nodes().map(NamedNode)
         }
 
-        /// Calls `aggregates.Named/WithOptions` on every node; the caller says how to aggregate the replies.
+        /// Calls `aggregates.Named/WithOptions` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// Its name has an underscore because `with_options` is a function of every such type.
+        /// The name ends in an underscore because `with_options` is reserved on this type.
         pub fn with_options_(
             &self,
             request: super::Value,
@@ -1166,9 +1166,9 @@ pub mod named_gorums {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
-        /// Calls `aggregates.Named/WithSpec` on every node; the caller says how to aggregate the replies.
+        /// Calls `aggregates.Named/WithSpec` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// Its name has an underscore because `with_spec` is a function of every such type.
+        /// The name ends in an underscore because `with_spec` is reserved on this type.
         pub fn with_spec_(
             &self,
             request: super::Value,
@@ -1176,9 +1176,9 @@ pub mod named_gorums {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
-        /// Calls `aggregates.Named/Async` on every node; the caller says how to aggregate the replies.
+        /// Calls `aggregates.Named/Async` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// The call is sent as soon as the returned value is told how to aggregate the replies.
+        /// The call starts as soon as you choose an aggregation, without being awaited.
         #[deprecated]
         pub fn r#async(
             &self,
@@ -1188,39 +1188,39 @@ pub mod named_gorums {
         }
     }
 
-    /// The service `aggregates.Named` on one node.
+    /// A client that calls the `aggregates.Named` service on one node.
     #[derive(Clone, Debug)]
     pub struct NamedNode(gorums_runtime::codegen::NodeCaller);
 
     impl NamedNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// The calls of the service `aggregates.Named`, to be implemented by mocks: code that is generic over it is
-    /// tested without replicas.
+    /// The calls of the `aggregates.Named` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
-    /// A mock implements the functions that its test needs. The others panic.
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
     pub trait NamedCalls: Send + Sync {
-        /// The same service, with `options` for each call made through the returned value.
+        /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
@@ -1228,7 +1228,7 @@ pub mod named_gorums {
             gorums_runtime::codegen::not_mocked("NamedCalls::with_options")
         }
 
-        /// Makes the call [`NamedConfiguration::with_options_`], for the replies that `aggregation` wants.
+        /// Calls [`NamedConfiguration::with_options_`] and collects replies until `aggregation` is satisfied.
         fn with_options_(
             &self,
             request: super::Value,
@@ -1242,7 +1242,7 @@ pub mod named_gorums {
             gorums_runtime::codegen::not_mocked_future("NamedCalls::with_options_")
         }
 
-        /// Makes the call [`NamedConfiguration::with_spec_`], for the replies that `aggregation` wants.
+        /// Calls [`NamedConfiguration::with_spec_`] and collects replies until `aggregation` is satisfied.
         fn with_spec_(
             &self,
             request: super::Value,
@@ -1256,7 +1256,7 @@ pub mod named_gorums {
             gorums_runtime::codegen::not_mocked_future("NamedCalls::with_spec_")
         }
 
-        /// Makes the call [`NamedConfiguration::async`], for the replies that `aggregation` wants.
+        /// Calls [`NamedConfiguration::async`] and collects replies until `aggregation` is satisfied.
         #[deprecated]
         fn r#async(
             &self,
@@ -1318,9 +1318,9 @@ pub mod named_gorums {
         }
     }
 
-    /// What a replica of the service `aggregates.Named` does with each call.
+    /// The request handlers of a `aggregates.Named` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait NamedReplica: Send + Sync + 'static {
         /// Handles `aggregates.Named/WithOptions`.
         fn with_options(
@@ -1350,7 +1350,7 @@ pub mod named_gorums {
         > + Send;
     }
 
-    /// The service `aggregates.Named` as a type.
+    /// The marker type of the `aggregates.Named` service.
     #[derive(Clone, Copy, Debug)]
     pub struct NamedService;
 
@@ -1367,10 +1367,10 @@ pub mod named_gorums {
         }
     }
 
-    /// A [`NamedReplica`] as a service of a server.
+    /// Wraps a [`NamedReplica`] so that it can be added to a server.
     pub type NamedReplicaServer = gorums_runtime::server::ReplicaServer<NamedService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `aggregates.Named/WithOptions`
         #[derive(Clone, Copy, Debug)]
@@ -1404,35 +1404,35 @@ pub mod named_gorums {
     }
 }
 
-/// Quorum calls and node calls of the service `aggregates.NamedOnNode`.
+/// Quorum calls and single-node calls for the `aggregates.NamedOnNode` service.
 pub mod named_on_node_gorums {
     #![allow(dead_code)]
 
-    /// The service `aggregates.NamedOnNode` on a configuration of nodes.
+    /// A client that calls the `aggregates.NamedOnNode` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct NamedOnNodeConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl NamedOnNodeConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -1440,40 +1440,40 @@ pub mod named_on_node_gorums {
             self.0.node(id).map(NamedOnNodeNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = NamedOnNodeNode> + '_ {
             self.0.nodes().map(NamedOnNodeNode)
         }
     }
 
-    /// The service `aggregates.NamedOnNode` on one node.
+    /// A client that calls the `aggregates.NamedOnNode` service on one node.
     #[derive(Clone, Debug)]
     pub struct NamedOnNodeNode(gorums_runtime::codegen::NodeCaller);
 
     impl NamedOnNodeNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
         /// Calls `aggregates.NamedOnNode/WithOptions` on the node.
         ///
-        /// Its name has an underscore because `with_options` is a function of every such type.
+        /// The name ends in an underscore because `with_options` is reserved on this type.
         pub fn with_options_(
             &self,
             request: super::Value,
@@ -1482,13 +1482,13 @@ pub mod named_on_node_gorums {
         }
     }
 
-    /// The calls of the service `aggregates.NamedOnNode`, to be implemented by mocks: code that is generic over it is
-    /// tested without replicas.
+    /// The calls of the `aggregates.NamedOnNode` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
-    /// A mock implements the functions that its test needs. The others panic.
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
     pub trait NamedOnNodeCalls: Send + Sync {
-        /// The same service, with `options` for each call made through the returned value.
+        /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
@@ -1496,7 +1496,7 @@ pub mod named_on_node_gorums {
             gorums_runtime::codegen::not_mocked("NamedOnNodeCalls::with_options")
         }
 
-        /// Makes the call [`NamedOnNodeNode::with_options_`] on `node`.
+        /// Calls [`NamedOnNodeNode::with_options_`] on `node`.
         fn with_options_(
             &self,
             node: gorums_runtime::NodeId,
@@ -1525,9 +1525,9 @@ pub mod named_on_node_gorums {
         }
     }
 
-    /// What a replica of the service `aggregates.NamedOnNode` does with each call.
+    /// The request handlers of a `aggregates.NamedOnNode` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait NamedOnNodeReplica: Send + Sync + 'static {
         /// Handles `aggregates.NamedOnNode/WithOptions`.
         fn with_options(
@@ -1539,7 +1539,7 @@ pub mod named_on_node_gorums {
         > + Send;
     }
 
-    /// The service `aggregates.NamedOnNode` as a type.
+    /// The marker type of the `aggregates.NamedOnNode` service.
     #[derive(Clone, Copy, Debug)]
     pub struct NamedOnNodeService;
 
@@ -1554,12 +1554,12 @@ pub mod named_on_node_gorums {
         }
     }
 
-    /// A [`NamedOnNodeReplica`] as a service of a server.
+    /// Wraps a [`NamedOnNodeReplica`] so that it can be added to a server.
     pub type NamedOnNodeReplicaServer = gorums_runtime::server::ReplicaServer<
         NamedOnNodeService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `aggregates.NamedOnNode/WithOptions`
         #[derive(Clone, Copy, Debug)]

@@ -4,13 +4,13 @@
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Message {}
-/// Quorum calls and node calls of the service `calls_trait_names.Names`.
+/// Quorum calls and single-node calls for the `calls_trait_names.Names` service.
 pub mod names_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `calls_trait_names.Names`.
+    /// The quorum functions of the `calls_trait_names.Names` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `calls_trait_names.Names`",
@@ -18,14 +18,14 @@ pub mod names_gorums {
         note = "add one with `with_spec`: `NamesConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait NamesQuorumSpec: Send + Sync + 'static {
-        /// Decides [`NamesConfiguration::type`].
+        /// Computes the result of [`NamesConfiguration::type`].
         fn type_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Message>,
         ) -> Option<super::Message>;
     }
 
-    /// The service `calls_trait_names.Names` on a configuration of nodes.
+    /// A client that calls the `calls_trait_names.Names` service on a set of nodes.
     pub struct NamesConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for NamesConfiguration<Q> {
@@ -41,39 +41,39 @@ pub mod names_gorums {
     }
 
     impl NamesConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> NamesConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`NamesQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`NamesQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> NamesConfiguration<S> {
             NamesConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -81,12 +81,12 @@ pub mod names_gorums {
             self.0.node(id).map(NamesNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = NamesNode> + '_ {
             self.0.nodes().map(NamesNode)
         }
 
-        /// Calls `calls_trait_names.Names/type` on every node; [`NamesQuorumSpec::type_qf`] decides.
+        /// Calls `calls_trait_names.Names/type` on every node; [`NamesQuorumSpec::type_qf`] computes the result.
         pub fn r#type(
             &self,
             request: super::Message,
@@ -97,7 +97,7 @@ pub mod names_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `calls_trait_names.Names/Self` on every node; the caller says how to aggregate the replies.
+        /// Calls `calls_trait_names.Names/Self` on every node; the caller chooses how to aggregate the replies.
         pub fn self_(
             &self,
             request: super::Message,
@@ -105,11 +105,11 @@ pub mod names_gorums {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
-        /// Calls `calls_trait_names.Names/Node` on every node; nobody waits for replies.
+        /// Calls `calls_trait_names.Names/Node` on every node; there are no replies.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// Its name has an underscore because `node` is a function of every such type.
+        /// The name ends in an underscore because `node` is reserved on this type.
         pub fn node_(&self, request: super::Message) -> gorums_runtime::Multicast {
             gorums_runtime::codegen::MulticastCall::<
                 methods::Node,
@@ -118,34 +118,34 @@ pub mod names_gorums {
         }
     }
 
-    /// The service `calls_trait_names.Names` on one node.
+    /// A client that calls the `calls_trait_names.Names` service on one node.
     #[derive(Clone, Debug)]
     pub struct NamesNode(gorums_runtime::codegen::NodeCaller);
 
     impl NamesNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
         /// Calls `calls_trait_names.Names/Clone` on the node.
         ///
-        /// Its name has an underscore because `clone` is a function of every such type.
+        /// The name ends in an underscore because `clone` is reserved on this type.
         pub fn clone_(
             &self,
             request: super::Message,
@@ -154,13 +154,13 @@ pub mod names_gorums {
         }
     }
 
-    /// The calls of the service `calls_trait_names.Names`, to be implemented by mocks: code that is generic over it is
-    /// tested without replicas.
+    /// The calls of the `calls_trait_names.Names` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
-    /// A mock implements the functions that its test needs. The others panic.
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
     pub trait NamesCalls: Send + Sync {
-        /// The same service, with `options` for each call made through the returned value.
+        /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
@@ -168,7 +168,7 @@ pub mod names_gorums {
             gorums_runtime::codegen::not_mocked("NamesCalls::with_options")
         }
 
-        /// Makes the call [`NamesConfiguration::type`].
+        /// Calls [`NamesConfiguration::type`].
         fn r#type(
             &self,
             request: super::Message,
@@ -178,7 +178,7 @@ pub mod names_gorums {
             gorums_runtime::codegen::not_mocked_future("NamesCalls::type")
         }
 
-        /// Makes the call [`NamesConfiguration::self_`], for the replies that `aggregation` wants.
+        /// Calls [`NamesConfiguration::self_`] and collects replies until `aggregation` is satisfied.
         fn self_(
             &self,
             request: super::Message,
@@ -192,7 +192,7 @@ pub mod names_gorums {
             gorums_runtime::codegen::not_mocked_future("NamesCalls::self_")
         }
 
-        /// Makes the call [`NamesNode::clone_`] on `node`.
+        /// Calls [`NamesNode::clone_`] on `node`.
         fn clone_(
             &self,
             node: gorums_runtime::NodeId,
@@ -203,7 +203,7 @@ pub mod names_gorums {
             gorums_runtime::codegen::not_mocked_future("NamesCalls::clone_")
         }
 
-        /// Makes the call [`NamesConfiguration::node_`].
+        /// Calls [`NamesConfiguration::node_`].
         fn node_(
             &self,
             request: super::Message,
@@ -262,7 +262,7 @@ pub mod names_gorums {
         }
     }
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `calls_trait_names.Names/type`
         #[derive(Clone, Copy, Debug)]

@@ -409,7 +409,7 @@ pub mod comments_server {
     }
 }
 
-/// Quorum calls and node calls of the service `comments.Comments`.
+/// Quorum calls and single-node calls for the `comments.Comments` service.
 ///
 /// Serves a\[0\]:
 ///
@@ -424,9 +424,9 @@ pub mod comments_server {
 pub mod comments_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `comments.Comments`.
+    /// The quorum functions of the `comments.Comments` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `comments.Comments`",
@@ -434,14 +434,14 @@ pub mod comments_gorums {
         note = "add one with `with_spec`: `CommentsConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait CommentsQuorumSpec: Send + Sync + 'static {
-        /// Decides [`CommentsConfiguration::get`].
+        /// Computes the result of [`CommentsConfiguration::get`].
         fn get_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Commented>,
         ) -> Option<super::Commented>;
     }
 
-    /// The service `comments.Comments` on a configuration of nodes.
+    /// A client that calls the `comments.Comments` service on a set of nodes.
     pub struct CommentsConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for CommentsConfiguration<Q> {
@@ -457,39 +457,39 @@ pub mod comments_gorums {
     }
 
     impl CommentsConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> CommentsConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`CommentsQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`CommentsQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> CommentsConfiguration<S> {
             CommentsConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -497,7 +497,7 @@ pub mod comments_gorums {
             self.0.node(id).map(CommentsNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = CommentsNode> + '_ {
             self.0.nodes().map(CommentsNode)
         }
@@ -519,32 +519,32 @@ pub mod comments_gorums {
         }
     }
 
-    /// The service `comments.Comments` on one node.
+    /// A client that calls the `comments.Comments` service on one node.
     #[derive(Clone, Debug)]
     pub struct CommentsNode(gorums_runtime::codegen::NodeCaller);
 
     impl CommentsNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::comments_client::CommentsClient<gorums_runtime::NodeChannel> {
@@ -552,9 +552,9 @@ pub mod comments_gorums {
         }
     }
 
-    /// What a replica of the service `comments.Comments` does with each call.
+    /// The request handlers of a `comments.Comments` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait CommentsReplica: Send + Sync + 'static {
         /// Gets a\[0\]:
         ///
@@ -571,7 +571,7 @@ pub mod comments_gorums {
         > + Send;
     }
 
-    /// The service `comments.Comments` as a type.
+    /// The marker type of the `comments.Comments` service.
     #[derive(Clone, Copy, Debug)]
     pub struct CommentsService;
 
@@ -585,12 +585,12 @@ pub mod comments_gorums {
         }
     }
 
-    /// A [`CommentsReplica`] as a service of a server.
+    /// Wraps a [`CommentsReplica`] so that it can be added to a server.
     pub type CommentsReplicaServer = gorums_runtime::server::ReplicaServer<
         CommentsService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `comments.Comments/Get`
         #[derive(Clone, Copy, Debug)]

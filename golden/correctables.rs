@@ -18,13 +18,13 @@ pub struct Count {
     pub replies: u32,
 }
 
-/// Quorum calls and node calls of the service `correctables.Correctables`.
+/// Quorum calls and single-node calls for the `correctables.Correctables` service.
 pub mod correctables_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `correctables.Correctables`.
+    /// The quorum functions of the `correctables.Correctables` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `correctables.Correctables`",
@@ -32,33 +32,33 @@ pub mod correctables_gorums {
         note = "add one with `with_spec`: `CorrectablesConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait CorrectablesQuorumSpec: Send + Sync + 'static {
-        /// Gives the levels of [`CorrectablesConfiguration::read_correctable`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::read_correctable`].
         fn read_correctable_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<gorums_runtime::Correction<super::Value>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::read_prelim`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::read_prelim`].
         fn read_prelim_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<gorums_runtime::Correction<super::Value>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::read_stream`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::read_stream`].
         fn read_stream_qf(
             &self,
             request: &super::Value,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<gorums_runtime::Correction<super::Count>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::write_per_node`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::write_per_node`].
         fn write_per_node_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<gorums_runtime::Correction<super::Value>>;
     }
 
-    /// The service `correctables.Correctables` on a configuration of nodes.
+    /// A client that calls the `correctables.Correctables` service on a set of nodes.
     pub struct CorrectablesConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for CorrectablesConfiguration<Q> {
@@ -74,39 +74,39 @@ pub mod correctables_gorums {
     }
 
     impl CorrectablesConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> CorrectablesConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`CorrectablesQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`CorrectablesQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> CorrectablesConfiguration<S> {
             CorrectablesConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -114,14 +114,14 @@ pub mod correctables_gorums {
             self.0.node(id).map(CorrectablesNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = CorrectablesNode> + '_ {
             self.0.nodes().map(CorrectablesNode)
         }
 
         /// Reads a value that gets better as replies arrive.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn read_correctable(
             &self,
             request: super::Value,
@@ -138,7 +138,7 @@ pub mod correctables_gorums {
 
         /// The replies of each node get better, too.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn read_prelim(
             &self,
             request: super::Value,
@@ -153,9 +153,9 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `correctables.Correctables/ReadStream` on every node; [`CorrectablesQuorumSpec::read_stream_qf`] gives the levels.
+        /// Calls `correctables.Correctables/ReadStream` on every node; [`CorrectablesQuorumSpec::read_stream_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn read_stream(
             &self,
             request: super::Value,
@@ -170,11 +170,11 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `correctables.Correctables/WritePerNode` on every node; [`CorrectablesQuorumSpec::write_per_node_qf`] gives the levels.
+        /// Calls `correctables.Correctables/WritePerNode` on every node; [`CorrectablesQuorumSpec::write_per_node_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn write_per_node(
             &self,
             request: super::Value,
@@ -194,35 +194,35 @@ pub mod correctables_gorums {
         }
     }
 
-    /// The service `correctables.Correctables` on one node.
+    /// A client that calls the `correctables.Correctables` service on one node.
     #[derive(Clone, Debug)]
     pub struct CorrectablesNode(gorums_runtime::codegen::NodeCaller);
 
     impl CorrectablesNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// What a replica of the service `correctables.Correctables` does with each call.
+    /// The request handlers of a `correctables.Correctables` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait CorrectablesReplica: Send + Sync + 'static {
         /// Reads a value that gets better as replies arrive.
         fn read_correctable(
@@ -235,7 +235,7 @@ pub mod correctables_gorums {
 
         /// The replies of each node get better, too.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn read_prelim(
             &self,
             ctx: &gorums_runtime::Context,
@@ -247,7 +247,7 @@ pub mod correctables_gorums {
 
         /// Handles `correctables.Correctables/ReadStream`.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn read_stream(
             &self,
             ctx: &gorums_runtime::Context,
@@ -267,7 +267,7 @@ pub mod correctables_gorums {
         > + Send;
     }
 
-    /// The service `correctables.Correctables` as a type.
+    /// The marker type of the `correctables.Correctables` service.
     #[derive(Clone, Copy, Debug)]
     pub struct CorrectablesService;
 
@@ -286,12 +286,12 @@ pub mod correctables_gorums {
         }
     }
 
-    /// A [`CorrectablesReplica`] as a service of a server.
+    /// Wraps a [`CorrectablesReplica`] so that it can be added to a server.
     pub type CorrectablesReplicaServer = gorums_runtime::server::ReplicaServer<
         CorrectablesService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `correctables.Correctables/ReadCorrectable`
         #[derive(Clone, Copy, Debug)]

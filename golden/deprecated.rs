@@ -185,7 +185,7 @@ pub use deprecated_::{Old, OldKind};
 mod deprecated_ {
     use super::*;
 
-    /// Is not to be used any more.
+    /// Do not use.
     #[deprecated]
     #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
     #[prost(prost_path = "::gorums_runtime::prost")]
@@ -252,7 +252,7 @@ pub mod old_service_client {
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
 
-    /// Is not to be called any more.
+    /// Do not call.
     #[derive(Debug, Clone)]
     pub struct OldServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -424,7 +424,7 @@ pub mod old_service_server {
         ) -> std::result::Result<tonic::Response<Self::WatchStream>, tonic::Status>;
     }
 
-    /// Is not to be called any more.
+    /// Do not call.
     #[derive(Debug)]
     pub struct OldServiceServer<T> {
         inner: Arc<T>,
@@ -647,16 +647,16 @@ pub mod old_service_server {
     }
 }
 
-/// Quorum calls and node calls of the service `deprecated.OldService`.
+/// Quorum calls and single-node calls for the `deprecated.OldService` service.
 ///
-/// Is not to be called any more.
+/// Do not call.
 #[deprecated]
 pub mod old_service_gorums {
     #![allow(dead_code, deprecated)]
 
-    /// The quorum functions of the service `deprecated.OldService`.
+    /// The quorum functions of the `deprecated.OldService` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `deprecated.OldService`",
@@ -664,14 +664,14 @@ pub mod old_service_gorums {
         note = "add one with `with_spec`: `OldServiceConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait OldServiceQuorumSpec: Send + Sync + 'static {
-        /// Decides [`OldServiceConfiguration::get`].
+        /// Computes the result of [`OldServiceConfiguration::get`].
         fn get_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::New>,
         ) -> Option<super::New>;
     }
 
-    /// The service `deprecated.OldService` on a configuration of nodes.
+    /// A client that calls the `deprecated.OldService` service on a set of nodes.
     pub struct OldServiceConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for OldServiceConfiguration<Q> {
@@ -687,39 +687,39 @@ pub mod old_service_gorums {
     }
 
     impl OldServiceConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> OldServiceConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`OldServiceQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`OldServiceQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> OldServiceConfiguration<S> {
             OldServiceConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -727,12 +727,12 @@ pub mod old_service_gorums {
             self.0.node(id).map(OldServiceNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = OldServiceNode> + '_ {
             self.0.nodes().map(OldServiceNode)
         }
 
-        /// Calls `deprecated.OldService/Get` on every node; [`OldServiceQuorumSpec::get_qf`] decides.
+        /// Calls `deprecated.OldService/Get` on every node; [`OldServiceQuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
             request: super::Apart,
@@ -744,32 +744,32 @@ pub mod old_service_gorums {
         }
     }
 
-    /// The service `deprecated.OldService` on one node.
+    /// A client that calls the `deprecated.OldService` service on one node.
     #[derive(Clone, Debug)]
     pub struct OldServiceNode(gorums_runtime::codegen::NodeCaller);
 
     impl OldServiceNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::old_service_client::OldServiceClient<gorums_runtime::NodeChannel> {
@@ -777,13 +777,13 @@ pub mod old_service_gorums {
         }
     }
 
-    /// The calls of the service `deprecated.OldService`, to be implemented by mocks: code that is generic over it is
-    /// tested without replicas.
+    /// The calls of the `deprecated.OldService` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
-    /// A mock implements the functions that its test needs. The others panic.
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
     pub trait OldServiceCalls: Send + Sync {
-        /// The same service, with `options` for each call made through the returned value.
+        /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
@@ -791,7 +791,7 @@ pub mod old_service_gorums {
             gorums_runtime::codegen::not_mocked("OldServiceCalls::with_options")
         }
 
-        /// Makes the call [`OldServiceConfiguration::get`].
+        /// Calls [`OldServiceConfiguration::get`].
         fn get(
             &self,
             request: super::Apart,
@@ -817,9 +817,9 @@ pub mod old_service_gorums {
         }
     }
 
-    /// What a replica of the service `deprecated.OldService` does with each call.
+    /// The request handlers of a `deprecated.OldService` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait OldServiceReplica: Send + Sync + 'static {
         /// Handles `deprecated.OldService/Get`.
         fn get(
@@ -832,7 +832,7 @@ pub mod old_service_gorums {
 
         /// Handles `deprecated.OldService/Watch`.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn watch(
             &self,
             ctx: &gorums_runtime::Context,
@@ -843,7 +843,7 @@ pub mod old_service_gorums {
         > + Send;
     }
 
-    /// The service `deprecated.OldService` as a type.
+    /// The marker type of the `deprecated.OldService` service.
     #[derive(Clone, Copy, Debug)]
     pub struct OldServiceService;
 
@@ -859,12 +859,12 @@ pub mod old_service_gorums {
         }
     }
 
-    /// A [`OldServiceReplica`] as a service of a server.
+    /// Wraps a [`OldServiceReplica`] so that it can be added to a server.
     pub type OldServiceReplicaServer = gorums_runtime::server::ReplicaServer<
         OldServiceService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `deprecated.OldService/Get`
         #[derive(Clone, Copy, Debug)]
@@ -1294,13 +1294,13 @@ pub mod new_service_server {
     }
 }
 
-/// Quorum calls and node calls of the service `deprecated.NewService`.
+/// Quorum calls and single-node calls for the `deprecated.NewService` service.
 pub mod new_service_gorums {
     #![allow(dead_code, deprecated)]
 
-    /// The quorum functions of the service `deprecated.NewService`.
+    /// The quorum functions of the `deprecated.NewService` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `deprecated.NewService`",
@@ -1308,7 +1308,7 @@ pub mod new_service_gorums {
         note = "add one with `with_spec`: `NewServiceConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait NewServiceQuorumSpec: Send + Sync + 'static {
-        /// Decides [`NewServiceConfiguration::get`].
+        /// Computes the result of [`NewServiceConfiguration::get`].
         fn get_qf(
             &self,
             request: &super::New,
@@ -1316,7 +1316,7 @@ pub mod new_service_gorums {
         ) -> Option<super::Old>;
     }
 
-    /// The service `deprecated.NewService` on a configuration of nodes.
+    /// A client that calls the `deprecated.NewService` service on a set of nodes.
     pub struct NewServiceConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for NewServiceConfiguration<Q> {
@@ -1332,39 +1332,39 @@ pub mod new_service_gorums {
     }
 
     impl NewServiceConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> NewServiceConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`NewServiceQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`NewServiceQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> NewServiceConfiguration<S> {
             NewServiceConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -1372,14 +1372,14 @@ pub mod new_service_gorums {
             self.0.node(id).map(NewServiceNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = NewServiceNode> + '_ {
             self.0.nodes().map(NewServiceNode)
         }
 
-        /// Calls `deprecated.NewService/Get` on every node; [`NewServiceQuorumSpec::get_qf`] decides.
+        /// Calls `deprecated.NewService/Get` on every node; [`NewServiceQuorumSpec::get_qf`] computes the result.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn get(
             &self,
             request: super::New,
@@ -1395,32 +1395,32 @@ pub mod new_service_gorums {
         }
     }
 
-    /// The service `deprecated.NewService` on one node.
+    /// A client that calls the `deprecated.NewService` service on one node.
     #[derive(Clone, Debug)]
     pub struct NewServiceNode(gorums_runtime::codegen::NodeCaller);
 
     impl NewServiceNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::new_service_client::NewServiceClient<gorums_runtime::NodeChannel> {
@@ -1436,13 +1436,13 @@ pub mod new_service_gorums {
         }
     }
 
-    /// The calls of the service `deprecated.NewService`, to be implemented by mocks: code that is generic over it is
-    /// tested without replicas.
+    /// The calls of the `deprecated.NewService` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
-    /// A mock implements the functions that its test needs. The others panic.
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
     pub trait NewServiceCalls: Send + Sync {
-        /// The same service, with `options` for each call made through the returned value.
+        /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
@@ -1450,7 +1450,7 @@ pub mod new_service_gorums {
             gorums_runtime::codegen::not_mocked("NewServiceCalls::with_options")
         }
 
-        /// Makes the call [`NewServiceConfiguration::get`].
+        /// Calls [`NewServiceConfiguration::get`].
         fn get(
             &self,
             request: super::New,
@@ -1464,7 +1464,7 @@ pub mod new_service_gorums {
             gorums_runtime::codegen::not_mocked_future("NewServiceCalls::get")
         }
 
-        /// Makes the call [`NewServiceNode::set`] on `node`.
+        /// Calls [`NewServiceNode::set`] on `node`.
         fn set(
             &self,
             node: gorums_runtime::NodeId,
@@ -1506,9 +1506,9 @@ pub mod new_service_gorums {
         }
     }
 
-    /// What a replica of the service `deprecated.NewService` does with each call.
+    /// The request handlers of a `deprecated.NewService` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait NewServiceReplica: Send + Sync + 'static {
         /// Handles `deprecated.NewService/Get`.
         fn get(
@@ -1529,7 +1529,7 @@ pub mod new_service_gorums {
         > + Send;
     }
 
-    /// The service `deprecated.NewService` as a type.
+    /// The marker type of the `deprecated.NewService` service.
     #[derive(Clone, Copy, Debug)]
     pub struct NewServiceService;
 
@@ -1543,12 +1543,12 @@ pub mod new_service_gorums {
         }
     }
 
-    /// A [`NewServiceReplica`] as a service of a server.
+    /// Wraps a [`NewServiceReplica`] so that it can be added to a server.
     pub type NewServiceReplicaServer = gorums_runtime::server::ReplicaServer<
         NewServiceService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `deprecated.NewService/Get`
         #[derive(Clone, Copy, Debug)]

@@ -110,13 +110,13 @@ impl Mode {
     }
 }
 
-/// Quorum calls and node calls of the service `edition_2023.Edition2023`.
+/// Quorum calls and single-node calls for the `edition_2023.Edition2023` service.
 pub mod edition2023_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `edition_2023.Edition2023`.
+    /// The quorum functions of the `edition_2023.Edition2023` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `edition_2023.Edition2023`",
@@ -124,14 +124,14 @@ pub mod edition2023_gorums {
         note = "add one with `with_spec`: `Edition2023Configuration::new(members).with_spec(spec)`"
     )]
     pub trait Edition2023QuorumSpec: Send + Sync + 'static {
-        /// Decides [`Edition2023Configuration::get`].
+        /// Computes the result of [`Edition2023Configuration::get`].
         fn get_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
     }
 
-    /// The service `edition_2023.Edition2023` on a configuration of nodes.
+    /// A client that calls the `edition_2023.Edition2023` service on a set of nodes.
     pub struct Edition2023Configuration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for Edition2023Configuration<Q> {
@@ -147,39 +147,39 @@ pub mod edition2023_gorums {
     }
 
     impl Edition2023Configuration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> Edition2023Configuration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`Edition2023QuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`Edition2023QuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> Edition2023Configuration<S> {
             Edition2023Configuration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -187,12 +187,12 @@ pub mod edition2023_gorums {
             self.0.node(id).map(Edition2023Node)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = Edition2023Node> + '_ {
             self.0.nodes().map(Edition2023Node)
         }
 
-        /// Calls `edition_2023.Edition2023/Get` on every node; [`Edition2023QuorumSpec::get_qf`] decides.
+        /// Calls `edition_2023.Edition2023/Get` on every node; [`Edition2023QuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
             request: super::Request,
@@ -204,35 +204,35 @@ pub mod edition2023_gorums {
         }
     }
 
-    /// The service `edition_2023.Edition2023` on one node.
+    /// A client that calls the `edition_2023.Edition2023` service on one node.
     #[derive(Clone, Debug)]
     pub struct Edition2023Node(gorums_runtime::codegen::NodeCaller);
 
     impl Edition2023Node {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// What a replica of the service `edition_2023.Edition2023` does with each call.
+    /// The request handlers of a `edition_2023.Edition2023` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait Edition2023Replica: Send + Sync + 'static {
         /// Handles `edition_2023.Edition2023/Get`.
         fn get(
@@ -244,7 +244,7 @@ pub mod edition2023_gorums {
         > + Send;
     }
 
-    /// The service `edition_2023.Edition2023` as a type.
+    /// The marker type of the `edition_2023.Edition2023` service.
     #[derive(Clone, Copy, Debug)]
     pub struct Edition2023Service;
 
@@ -259,12 +259,12 @@ pub mod edition2023_gorums {
         }
     }
 
-    /// A [`Edition2023Replica`] as a service of a server.
+    /// Wraps a [`Edition2023Replica`] so that it can be added to a server.
     pub type Edition2023ReplicaServer = gorums_runtime::server::ReplicaServer<
         Edition2023Service,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `edition_2023.Edition2023/Get`
         #[derive(Clone, Copy, Debug)]

@@ -18,13 +18,13 @@ pub struct Count {
     pub replies: u32,
 }
 
-/// Quorum calls and node calls of the service `futures.Futures`.
+/// Quorum calls and single-node calls for the `futures.Futures` service.
 pub mod futures_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `futures.Futures`.
+    /// The quorum functions of the `futures.Futures` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `futures.Futures`",
@@ -32,26 +32,26 @@ pub mod futures_gorums {
         note = "add one with `with_spec`: `FuturesConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait FuturesQuorumSpec: Send + Sync + 'static {
-        /// Decides [`FuturesConfiguration::read_future`].
+        /// Computes the result of [`FuturesConfiguration::read_future`].
         fn read_future_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<super::Value>;
 
-        /// Decides [`FuturesConfiguration::count_future`].
+        /// Computes the result of [`FuturesConfiguration::count_future`].
         fn count_future_qf(
             &self,
             request: &super::Value,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<super::Count>;
 
-        /// Decides [`FuturesConfiguration::write_per_node_future`].
+        /// Computes the result of [`FuturesConfiguration::write_per_node_future`].
         fn write_per_node_future_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<super::Value>;
 
-        /// Decides [`FuturesConfiguration::count_async`].
+        /// Computes the result of [`FuturesConfiguration::count_async`].
         fn count_async_qf(
             &self,
             request: &super::Value,
@@ -59,7 +59,7 @@ pub mod futures_gorums {
         ) -> Option<super::Count>;
     }
 
-    /// The service `futures.Futures` on a configuration of nodes.
+    /// A client that calls the `futures.Futures` service on a set of nodes.
     pub struct FuturesConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for FuturesConfiguration<Q> {
@@ -75,39 +75,39 @@ pub mod futures_gorums {
     }
 
     impl FuturesConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> FuturesConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`FuturesQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`FuturesQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> FuturesConfiguration<S> {
             FuturesConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -115,14 +115,14 @@ pub mod futures_gorums {
             self.0.node(id).map(FuturesNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = FuturesNode> + '_ {
             self.0.nodes().map(FuturesNode)
         }
 
-        /// Reads a value; the result is waited for later.
+        /// Reads a value; the result can be awaited later.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn read_future(
             &self,
             request: super::Value,
@@ -134,9 +134,9 @@ pub mod futures_gorums {
                 .start()
         }
 
-        /// Calls `futures.Futures/CountFuture` on every node; [`FuturesQuorumSpec::count_future_qf`] decides.
+        /// Calls `futures.Futures/CountFuture` on every node; [`FuturesQuorumSpec::count_future_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn count_future(
             &self,
             request: super::Value,
@@ -148,11 +148,11 @@ pub mod futures_gorums {
                 .start()
         }
 
-        /// Calls `futures.Futures/WritePerNodeFuture` on every node; [`FuturesQuorumSpec::write_per_node_future_qf`] decides.
+        /// Calls `futures.Futures/WritePerNodeFuture` on every node; [`FuturesQuorumSpec::write_per_node_future_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn write_per_node_future(
             &self,
             request: super::Value,
@@ -173,7 +173,7 @@ pub mod futures_gorums {
 
         /// As in v0.2 to v0.10: a quorum function that sees the request.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn count_async(
             &self,
             request: super::Value,
@@ -186,37 +186,37 @@ pub mod futures_gorums {
         }
     }
 
-    /// The service `futures.Futures` on one node.
+    /// A client that calls the `futures.Futures` service on one node.
     #[derive(Clone, Debug)]
     pub struct FuturesNode(gorums_runtime::codegen::NodeCaller);
 
     impl FuturesNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// What a replica of the service `futures.Futures` does with each call.
+    /// The request handlers of a `futures.Futures` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait FuturesReplica: Send + Sync + 'static {
-        /// Reads a value; the result is waited for later.
+        /// Reads a value; the result can be awaited later.
         fn read_future(
             &self,
             ctx: &gorums_runtime::Context,
@@ -253,7 +253,7 @@ pub mod futures_gorums {
         > + Send;
     }
 
-    /// The service `futures.Futures` as a type.
+    /// The marker type of the `futures.Futures` service.
     #[derive(Clone, Copy, Debug)]
     pub struct FuturesService;
 
@@ -271,12 +271,12 @@ pub mod futures_gorums {
         }
     }
 
-    /// A [`FuturesReplica`] as a service of a server.
+    /// Wraps a [`FuturesReplica`] so that it can be added to a server.
     pub type FuturesReplicaServer = gorums_runtime::server::ReplicaServer<
         FuturesService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `futures.Futures/ReadFuture`
         #[derive(Clone, Copy, Debug)]

@@ -297,15 +297,15 @@ pub mod type_service_client {
     }
 }
 
-/// Quorum calls and node calls of the service `keywords.type_service`.
+/// Quorum calls and single-node calls for the `keywords.type_service` service.
 ///
 /// Methods that are keywords.
 pub mod type_service_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `keywords.type_service`.
+    /// The quorum functions of the `keywords.type_service` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `keywords.type_service`",
@@ -313,13 +313,13 @@ pub mod type_service_gorums {
         note = "add one with `with_spec`: `TypeServiceConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait TypeServiceQuorumSpec: Send + Sync + 'static {
-        /// Decides [`TypeServiceConfiguration::type`].
+        /// Computes the result of [`TypeServiceConfiguration::type`].
         fn type_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Self_>,
         ) -> Option<super::Self_>;
 
-        /// Decides [`TypeServiceConfiguration::self_`].
+        /// Computes the result of [`TypeServiceConfiguration::self_`].
         fn self_qf(
             &self,
             request: &super::Self_,
@@ -327,7 +327,7 @@ pub mod type_service_gorums {
         ) -> Option<super::Type>;
     }
 
-    /// The service `keywords.type_service` on a configuration of nodes.
+    /// A client that calls the `keywords.type_service` service on a set of nodes.
     pub struct TypeServiceConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for TypeServiceConfiguration<Q> {
@@ -343,39 +343,39 @@ pub mod type_service_gorums {
     }
 
     impl TypeServiceConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> TypeServiceConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`TypeServiceQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`TypeServiceQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> TypeServiceConfiguration<S> {
             TypeServiceConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -383,12 +383,12 @@ pub mod type_service_gorums {
             self.0.node(id).map(TypeServiceNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = TypeServiceNode> + '_ {
             self.0.nodes().map(TypeServiceNode)
         }
 
-        /// Calls `keywords.type_service/type` on every node; [`TypeServiceQuorumSpec::type_qf`] decides.
+        /// Calls `keywords.type_service/type` on every node; [`TypeServiceQuorumSpec::type_qf`] computes the result.
         pub fn r#type(
             &self,
             request: super::Type,
@@ -399,7 +399,7 @@ pub mod type_service_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `keywords.type_service/Self` on every node; [`TypeServiceQuorumSpec::self_qf`] decides.
+        /// Calls `keywords.type_service/Self` on every node; [`TypeServiceQuorumSpec::self_qf`] computes the result.
         pub fn self_(
             &self,
             request: super::Self_,
@@ -411,32 +411,32 @@ pub mod type_service_gorums {
         }
     }
 
-    /// The service `keywords.type_service` on one node.
+    /// A client that calls the `keywords.type_service` service on one node.
     #[derive(Clone, Debug)]
     pub struct TypeServiceNode(gorums_runtime::codegen::NodeCaller);
 
     impl TypeServiceNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::type_service_client::TypeServiceClient<gorums_runtime::NodeChannel> {
@@ -462,9 +462,9 @@ pub mod type_service_gorums {
         }
     }
 
-    /// What a replica of the service `keywords.type_service` does with each call.
+    /// The request handlers of a `keywords.type_service` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait TypeServiceReplica: Send + Sync + 'static {
         /// Handles `keywords.type_service/type`.
         fn r#type(
@@ -504,7 +504,7 @@ pub mod type_service_gorums {
 
         /// Handles `keywords.type_service/read_stream`.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn read_stream(
             &self,
             ctx: &gorums_runtime::Context,
@@ -515,7 +515,7 @@ pub mod type_service_gorums {
         > + Send;
     }
 
-    /// The service `keywords.type_service` as a type.
+    /// The marker type of the `keywords.type_service` service.
     #[derive(Clone, Copy, Debug)]
     pub struct TypeServiceService;
 
@@ -535,12 +535,12 @@ pub mod type_service_gorums {
         }
     }
 
-    /// A [`TypeServiceReplica`] as a service of a server.
+    /// Wraps a [`TypeServiceReplica`] so that it can be added to a server.
     pub type TypeServiceReplicaServer = gorums_runtime::server::ReplicaServer<
         TypeServiceService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `keywords.type_service/type`
         #[derive(Clone, Copy, Debug)]
@@ -630,7 +630,7 @@ pub mod own_names_client {
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
 
-    /// Methods that are called like functions of the generated types.
+    /// Methods that are named like functions of the generated types.
     #[derive(Debug, Clone)]
     pub struct OwnNamesClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -917,15 +917,15 @@ pub mod own_names_client {
     }
 }
 
-/// Quorum calls and node calls of the service `keywords.OwnNames`.
+/// Quorum calls and single-node calls for the `keywords.OwnNames` service.
 ///
-/// Methods that are called like functions of the generated types.
+/// Methods that are named like functions of the generated types.
 pub mod own_names_gorums {
     #![allow(dead_code, clippy::wrong_self_convention)]
 
-    /// The quorum functions of the service `keywords.OwnNames`.
+    /// The quorum functions of the `keywords.OwnNames` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `keywords.OwnNames`",
@@ -933,38 +933,38 @@ pub mod own_names_gorums {
         note = "add one with `with_spec`: `OwnNamesConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait OwnNamesQuorumSpec: Send + Sync + 'static {
-        /// Decides [`OwnNamesConfiguration::new_`].
+        /// Computes the result of [`OwnNamesConfiguration::new_`].
         fn new_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
 
-        /// Decides [`OwnNamesConfiguration::id`].
+        /// Computes the result of [`OwnNamesConfiguration::id`].
         fn id_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
 
-        /// Decides [`OwnNamesConfiguration::nodes_`].
+        /// Computes the result of [`OwnNamesConfiguration::nodes_`].
         fn nodes_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
 
-        /// Decides [`OwnNamesConfiguration::configuration_`].
+        /// Computes the result of [`OwnNamesConfiguration::configuration_`].
         fn configuration_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
 
-        /// Decides [`OwnNamesConfiguration::spec_`].
+        /// Computes the result of [`OwnNamesConfiguration::spec_`].
         fn spec_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
     }
 
-    /// The service `keywords.OwnNames` on a configuration of nodes.
+    /// A client that calls the `keywords.OwnNames` service on a set of nodes.
     pub struct OwnNamesConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for OwnNamesConfiguration<Q> {
@@ -980,39 +980,39 @@ pub mod own_names_gorums {
     }
 
     impl OwnNamesConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> OwnNamesConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`OwnNamesQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`OwnNamesQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> OwnNamesConfiguration<S> {
             OwnNamesConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -1020,14 +1020,14 @@ pub mod own_names_gorums {
             self.0.node(id).map(OwnNamesNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = OwnNamesNode> + '_ {
             self.0.nodes().map(OwnNamesNode)
         }
 
-        /// Calls `keywords.OwnNames/New` on every node; [`OwnNamesQuorumSpec::new_qf`] decides.
+        /// Calls `keywords.OwnNames/New` on every node; [`OwnNamesQuorumSpec::new_qf`] computes the result.
         ///
-        /// Its name has an underscore because `new` is a function of every such type.
+        /// The name ends in an underscore because `new` is reserved on this type.
         pub fn new_(
             &self,
             request: super::Type,
@@ -1038,7 +1038,7 @@ pub mod own_names_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `keywords.OwnNames/Id` on every node; [`OwnNamesQuorumSpec::id_qf`] decides.
+        /// Calls `keywords.OwnNames/Id` on every node; [`OwnNamesQuorumSpec::id_qf`] computes the result.
         pub fn id(
             &self,
             request: super::Type,
@@ -1049,11 +1049,11 @@ pub mod own_names_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `keywords.OwnNames/Nodes` on every node; [`OwnNamesQuorumSpec::nodes_qf`] decides.
+        /// Calls `keywords.OwnNames/Nodes` on every node; [`OwnNamesQuorumSpec::nodes_qf`] computes the result.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         ///
-        /// Its name has an underscore because `nodes` is a function of every such type.
+        /// The name ends in an underscore because `nodes` is reserved on this type.
         pub fn nodes_(
             &self,
             request: super::Type,
@@ -1068,9 +1068,9 @@ pub mod own_names_gorums {
             gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `keywords.OwnNames/Configuration` on every node; [`OwnNamesQuorumSpec::configuration_qf`] decides.
+        /// Calls `keywords.OwnNames/Configuration` on every node; [`OwnNamesQuorumSpec::configuration_qf`] computes the result.
         ///
-        /// Its name has an underscore because `configuration` is a function of every such type.
+        /// The name ends in an underscore because `configuration` is reserved on this type.
         pub fn configuration_(
             &self,
             request: super::Type,
@@ -1081,9 +1081,9 @@ pub mod own_names_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `keywords.OwnNames/Spec` on every node; [`OwnNamesQuorumSpec::spec_qf`] decides.
+        /// Calls `keywords.OwnNames/Spec` on every node; [`OwnNamesQuorumSpec::spec_qf`] computes the result.
         ///
-        /// Its name has an underscore because `spec` is a function of every such type.
+        /// The name ends in an underscore because `spec` is reserved on this type.
         pub fn spec_(
             &self,
             request: super::Type,
@@ -1095,32 +1095,32 @@ pub mod own_names_gorums {
         }
     }
 
-    /// The service `keywords.OwnNames` on one node.
+    /// A client that calls the `keywords.OwnNames` service on one node.
     #[derive(Clone, Debug)]
     pub struct OwnNamesNode(gorums_runtime::codegen::NodeCaller);
 
     impl OwnNamesNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::own_names_client::OwnNamesClient<gorums_runtime::NodeChannel> {
@@ -1137,7 +1137,7 @@ pub mod own_names_gorums {
 
         /// Calls `keywords.OwnNames/Client` on the node.
         ///
-        /// Its name has an underscore because `client` is a function of every such type.
+        /// The name ends in an underscore because `client` is reserved on this type.
         pub fn client_(
             &self,
             request: super::Type,
@@ -1147,7 +1147,7 @@ pub mod own_names_gorums {
 
         /// Calls `keywords.OwnNames/Clone` on the node.
         ///
-        /// Its name has an underscore because `clone` is a function of every such type.
+        /// The name ends in an underscore because `clone` is reserved on this type.
         pub fn clone_(
             &self,
             request: super::Type,
@@ -1157,7 +1157,7 @@ pub mod own_names_gorums {
 
         /// Calls `keywords.OwnNames/Into` on the node.
         ///
-        /// Its name has an underscore because `into` is a function of every such type.
+        /// The name ends in an underscore because `into` is reserved on this type.
         pub fn into_(
             &self,
             request: super::Type,
@@ -1174,9 +1174,9 @@ pub mod own_names_gorums {
         }
     }
 
-    /// What a replica of the service `keywords.OwnNames` does with each call.
+    /// The request handlers of a `keywords.OwnNames` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait OwnNamesReplica: Send + Sync + 'static {
         /// Handles `keywords.OwnNames/New`.
         fn new(
@@ -1269,7 +1269,7 @@ pub mod own_names_gorums {
         > + Send;
     }
 
-    /// The service `keywords.OwnNames` as a type.
+    /// The marker type of the `keywords.OwnNames` service.
     #[derive(Clone, Copy, Debug)]
     pub struct OwnNamesService;
 
@@ -1293,12 +1293,12 @@ pub mod own_names_gorums {
         }
     }
 
-    /// A [`OwnNamesReplica`] as a service of a server.
+    /// Wraps a [`OwnNamesReplica`] so that it can be added to a server.
     pub type OwnNamesReplicaServer = gorums_runtime::server::ReplicaServer<
         OwnNamesService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `keywords.OwnNames/New`
         #[derive(Clone, Copy, Debug)]
@@ -1462,7 +1462,7 @@ pub mod http_server2_client {
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
 
-    /// Methods that are called like functions of tonic's clients, or like those of std's traits.
+    /// Methods that are named like functions of tonic's clients, or like those of std's traits.
     #[derive(Debug, Clone)]
     pub struct HttpServer2Client<T> {
         inner: tonic::client::Grpc<T>,
@@ -1818,15 +1818,15 @@ pub mod http_server2_client {
     }
 }
 
-/// Quorum calls and node calls of the service `keywords.HTTPServer2`.
+/// Quorum calls and single-node calls for the `keywords.HTTPServer2` service.
 ///
-/// Methods that are called like functions of tonic's clients, or like those of std's traits.
+/// Methods that are named like functions of tonic's clients, or like those of std's traits.
 pub mod http_server2_gorums {
     #![allow(dead_code, clippy::should_implement_trait, clippy::wrong_self_convention)]
 
-    /// The quorum functions of the service `keywords.HTTPServer2`.
+    /// The quorum functions of the `keywords.HTTPServer2` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `keywords.HTTPServer2`",
@@ -1834,14 +1834,14 @@ pub mod http_server2_gorums {
         note = "add one with `with_spec`: `HttpServer2Configuration::new(members).with_spec(spec)`"
     )]
     pub trait HttpServer2QuorumSpec: Send + Sync + 'static {
-        /// Decides [`HttpServer2Configuration::into_disk`].
+        /// Computes the result of [`HttpServer2Configuration::into_disk`].
         fn into_disk_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
     }
 
-    /// The service `keywords.HTTPServer2` on a configuration of nodes.
+    /// A client that calls the `keywords.HTTPServer2` service on a set of nodes.
     pub struct HttpServer2Configuration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for HttpServer2Configuration<Q> {
@@ -1857,39 +1857,39 @@ pub mod http_server2_gorums {
     }
 
     impl HttpServer2Configuration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> HttpServer2Configuration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`HttpServer2QuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`HttpServer2QuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> HttpServer2Configuration<S> {
             HttpServer2Configuration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -1897,12 +1897,12 @@ pub mod http_server2_gorums {
             self.0.node(id).map(HttpServer2Node)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = HttpServer2Node> + '_ {
             self.0.nodes().map(HttpServer2Node)
         }
 
-        /// Calls `keywords.HTTPServer2/into_disk` on every node; [`HttpServer2QuorumSpec::into_disk_qf`] decides.
+        /// Calls `keywords.HTTPServer2/into_disk` on every node; [`HttpServer2QuorumSpec::into_disk_qf`] computes the result.
         pub fn into_disk(
             &self,
             request: super::Type,
@@ -1914,32 +1914,32 @@ pub mod http_server2_gorums {
         }
     }
 
-    /// The service `keywords.HTTPServer2` on one node.
+    /// A client that calls the `keywords.HTTPServer2` service on one node.
     #[derive(Clone, Debug)]
     pub struct HttpServer2Node(gorums_runtime::codegen::NodeCaller);
 
     impl HttpServer2Node {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::http_server2_client::HttpServer2Client<gorums_runtime::NodeChannel> {
@@ -2037,9 +2037,9 @@ pub mod http_server2_gorums {
         }
     }
 
-    /// What a replica of the service `keywords.HTTPServer2` does with each call.
+    /// The request handlers of a `keywords.HTTPServer2` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait HttpServer2Replica: Send + Sync + 'static {
         /// Handles `keywords.HTTPServer2/Connect`.
         fn connect(
@@ -2150,7 +2150,7 @@ pub mod http_server2_gorums {
         > + Send;
     }
 
-    /// The service `keywords.HTTPServer2` as a type.
+    /// The marker type of the `keywords.HTTPServer2` service.
     #[derive(Clone, Copy, Debug)]
     pub struct HttpServer2Service;
 
@@ -2177,12 +2177,12 @@ pub mod http_server2_gorums {
         }
     }
 
-    /// A [`HttpServer2Replica`] as a service of a server.
+    /// Wraps a [`HttpServer2Replica`] so that it can be added to a server.
     pub type HttpServer2ReplicaServer = gorums_runtime::server::ReplicaServer<
         HttpServer2Service,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `keywords.HTTPServer2/Connect`
         #[derive(Clone, Copy, Debug)]
@@ -2459,15 +2459,15 @@ pub mod unknown_client {
     }
 }
 
-/// Quorum calls and node calls of the service `keywords.Unknown`.
+/// Quorum calls and single-node calls for the `keywords.Unknown` service.
 ///
 /// The runtime has an error `UnknownNode`.
 pub mod unknown_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `keywords.Unknown`.
+    /// The quorum functions of the `keywords.Unknown` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `keywords.Unknown`",
@@ -2475,14 +2475,14 @@ pub mod unknown_gorums {
         note = "add one with `with_spec`: `UnknownConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait UnknownQuorumSpec: Send + Sync + 'static {
-        /// Decides [`UnknownConfiguration::replies`].
+        /// Computes the result of [`UnknownConfiguration::replies`].
         fn replies_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
     }
 
-    /// The service `keywords.Unknown` on a configuration of nodes.
+    /// A client that calls the `keywords.Unknown` service on a set of nodes.
     pub struct UnknownConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for UnknownConfiguration<Q> {
@@ -2498,39 +2498,39 @@ pub mod unknown_gorums {
     }
 
     impl UnknownConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> UnknownConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`UnknownQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`UnknownQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> UnknownConfiguration<S> {
             UnknownConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -2538,12 +2538,12 @@ pub mod unknown_gorums {
             self.0.node(id).map(UnknownNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = UnknownNode> + '_ {
             self.0.nodes().map(UnknownNode)
         }
 
-        /// Calls `keywords.Unknown/Replies` on every node; [`UnknownQuorumSpec::replies_qf`] decides.
+        /// Calls `keywords.Unknown/Replies` on every node; [`UnknownQuorumSpec::replies_qf`] computes the result.
         pub fn replies(
             &self,
             request: super::Type,
@@ -2555,32 +2555,32 @@ pub mod unknown_gorums {
         }
     }
 
-    /// The service `keywords.Unknown` on one node.
+    /// A client that calls the `keywords.Unknown` service on one node.
     #[derive(Clone, Debug)]
     pub struct UnknownNode(gorums_runtime::codegen::NodeCaller);
 
     impl UnknownNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::unknown_client::UnknownClient<gorums_runtime::NodeChannel> {
@@ -2596,9 +2596,9 @@ pub mod unknown_gorums {
         }
     }
 
-    /// What a replica of the service `keywords.Unknown` does with each call.
+    /// The request handlers of a `keywords.Unknown` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait UnknownReplica: Send + Sync + 'static {
         /// Handles `keywords.Unknown/Method`.
         fn method(
@@ -2619,7 +2619,7 @@ pub mod unknown_gorums {
         > + Send;
     }
 
-    /// The service `keywords.Unknown` as a type.
+    /// The marker type of the `keywords.Unknown` service.
     #[derive(Clone, Copy, Debug)]
     pub struct UnknownService;
 
@@ -2635,12 +2635,12 @@ pub mod unknown_gorums {
         }
     }
 
-    /// A [`UnknownReplica`] as a service of a server.
+    /// Wraps a [`UnknownReplica`] so that it can be added to a server.
     pub type UnknownReplicaServer = gorums_runtime::server::ReplicaServer<
         UnknownService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `keywords.Unknown/Method`
         #[derive(Clone, Copy, Debug)]

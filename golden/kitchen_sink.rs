@@ -237,7 +237,7 @@ impl Color {
     }
 }
 
-/// Quorum calls and node calls of the service `kitchen_sink.Sink`.
+/// Quorum calls and single-node calls for the `kitchen_sink.Sink` service.
 ///
 /// The service's comment, with code:
 ///
@@ -247,9 +247,9 @@ impl Color {
 pub mod sink_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `kitchen_sink.Sink`.
+    /// The quorum functions of the `kitchen_sink.Sink` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `kitchen_sink.Sink`",
@@ -257,23 +257,23 @@ pub mod sink_gorums {
         note = "add one with `with_spec`: `SinkConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait SinkQuorumSpec: Send + Sync + 'static {
-        /// Decides [`SinkConfiguration::take`].
+        /// Computes the result of [`SinkConfiguration::take`].
         fn take_qf(&self, replies: &mut gorums_runtime::Replies<()>) -> Option<()>;
 
-        /// Decides [`SinkConfiguration::take_inner`].
+        /// Computes the result of [`SinkConfiguration::take_inner`].
         fn take_inner_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::everything::inner::Deepest>,
         ) -> Option<super::everything::Inner>;
 
-        /// Decides [`SinkConfiguration::old`].
+        /// Computes the result of [`SinkConfiguration::old`].
         fn old_qf(
             &self,
             replies: &mut gorums_runtime::Replies<::gorums_runtime::prost_types::Any>,
         ) -> Option<::gorums_runtime::prost_types::Any>;
     }
 
-    /// The service `kitchen_sink.Sink` on a configuration of nodes.
+    /// A client that calls the `kitchen_sink.Sink` service on a set of nodes.
     pub struct SinkConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for SinkConfiguration<Q> {
@@ -289,39 +289,39 @@ pub mod sink_gorums {
     }
 
     impl SinkConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> SinkConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`SinkQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`SinkQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> SinkConfiguration<S> {
             SinkConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -329,7 +329,7 @@ pub mod sink_gorums {
             self.0.node(id).map(SinkNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = SinkNode> + '_ {
             self.0.nodes().map(SinkNode)
         }
@@ -345,7 +345,7 @@ pub mod sink_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `kitchen_sink.Sink/TakeInner` on every node; [`SinkQuorumSpec::take_inner_qf`] decides.
+        /// Calls `kitchen_sink.Sink/TakeInner` on every node; [`SinkQuorumSpec::take_inner_qf`] computes the result.
         pub fn take_inner(
             &self,
             request: super::everything::Inner,
@@ -356,7 +356,7 @@ pub mod sink_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Is not to be called any more.
+        /// Do not call.
         #[deprecated]
         pub fn old(
             &self,
@@ -369,27 +369,27 @@ pub mod sink_gorums {
         }
     }
 
-    /// The service `kitchen_sink.Sink` on one node.
+    /// A client that calls the `kitchen_sink.Sink` service on one node.
     #[derive(Clone, Debug)]
     pub struct SinkNode(gorums_runtime::codegen::NodeCaller);
 
     impl SinkNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
@@ -404,9 +404,9 @@ pub mod sink_gorums {
         }
     }
 
-    /// What a replica of the service `kitchen_sink.Sink` does with each call.
+    /// The request handlers of a `kitchen_sink.Sink` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait SinkReplica: Send + Sync + 'static {
         /// Takes \<anything>.
         fn take(
@@ -429,7 +429,7 @@ pub mod sink_gorums {
             >,
         > + Send;
 
-        /// Is not to be called any more.
+        /// Do not call.
         fn old(
             &self,
             ctx: &gorums_runtime::Context,
@@ -451,7 +451,7 @@ pub mod sink_gorums {
         > + Send;
     }
 
-    /// The service `kitchen_sink.Sink` as a type.
+    /// The marker type of the `kitchen_sink.Sink` service.
     #[derive(Clone, Copy, Debug)]
     pub struct SinkService;
 
@@ -469,10 +469,10 @@ pub mod sink_gorums {
         }
     }
 
-    /// A [`SinkReplica`] as a service of a server.
+    /// Wraps a [`SinkReplica`] so that it can be added to a server.
     pub type SinkReplicaServer = gorums_runtime::server::ReplicaServer<SinkService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `kitchen_sink.Sink/Take`
         #[derive(Clone, Copy, Debug)]

@@ -22,13 +22,13 @@ pub struct Total {
     pub count: u64,
 }
 
-/// Quorum calls and node calls of the service `Pinger`.
+/// Quorum calls and single-node calls for the `Pinger` service.
 pub mod pinger_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `Pinger`.
+    /// The quorum functions of the `Pinger` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `Pinger`",
@@ -36,14 +36,14 @@ pub mod pinger_gorums {
         note = "add one with `with_spec`: `PingerConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait PingerQuorumSpec: Send + Sync + 'static {
-        /// Decides [`PingerConfiguration::ping`].
+        /// Computes the result of [`PingerConfiguration::ping`].
         fn ping_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Pong>,
         ) -> Option<super::Total>;
     }
 
-    /// The service `Pinger` on a configuration of nodes.
+    /// A client that calls the `Pinger` service on a set of nodes.
     pub struct PingerConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for PingerConfiguration<Q> {
@@ -59,39 +59,39 @@ pub mod pinger_gorums {
     }
 
     impl PingerConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> PingerConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`PingerQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`PingerQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> PingerConfiguration<S> {
             PingerConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -99,12 +99,12 @@ pub mod pinger_gorums {
             self.0.node(id).map(PingerNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = PingerNode> + '_ {
             self.0.nodes().map(PingerNode)
         }
 
-        /// Calls `Pinger/Ping` on every node; [`PingerQuorumSpec::ping_qf`] decides.
+        /// Calls `Pinger/Ping` on every node; [`PingerQuorumSpec::ping_qf`] computes the result.
         pub fn ping(
             &self,
             request: super::Ping,
@@ -116,27 +116,27 @@ pub mod pinger_gorums {
         }
     }
 
-    /// The service `Pinger` on one node.
+    /// A client that calls the `Pinger` service on one node.
     #[derive(Clone, Debug)]
     pub struct PingerNode(gorums_runtime::codegen::NodeCaller);
 
     impl PingerNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
@@ -150,9 +150,9 @@ pub mod pinger_gorums {
         }
     }
 
-    /// What a replica of the service `Pinger` does with each call.
+    /// The request handlers of a `Pinger` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait PingerReplica: Send + Sync + 'static {
         /// Handles `Pinger/Ping`.
         fn ping(
@@ -173,7 +173,7 @@ pub mod pinger_gorums {
         > + Send;
     }
 
-    /// The service `Pinger` as a type.
+    /// The marker type of the `Pinger` service.
     #[derive(Clone, Copy, Debug)]
     pub struct PingerService;
 
@@ -187,10 +187,10 @@ pub mod pinger_gorums {
         }
     }
 
-    /// A [`PingerReplica`] as a service of a server.
+    /// Wraps a [`PingerReplica`] so that it can be added to a server.
     pub type PingerReplicaServer = gorums_runtime::server::ReplicaServer<PingerService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `Pinger/Ping`
         #[derive(Clone, Copy, Debug)]

@@ -153,7 +153,7 @@ pub mod one_way_client {
             self.inner.unary(req, path, codec).await
         }
 
-        /// Appends entries in the order of the multicasts, on one stream to each node, as in the protos of 2017.
+        /// Appends entries in the order of the multicasts, on one stream to each node, as in Gorums before v0.2.
         pub async fn append_in_order(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::Entry>,
@@ -265,7 +265,7 @@ pub mod one_way_server {
             request: tonic::Request<super::Entry>,
         ) -> std::result::Result<tonic::Response<()>, tonic::Status>;
 
-        /// Appends entries in the order of the multicasts, on one stream to each node, as in the protos of 2017.
+        /// Appends entries in the order of the multicasts, on one stream to each node, as in Gorums before v0.2.
         async fn append_in_order(
             &self,
             request: tonic::Request<tonic::Streaming<super::Entry>>,
@@ -688,35 +688,35 @@ pub mod one_way_server {
     }
 }
 
-/// Quorum calls and node calls of the service `one_way.OneWay`.
+/// Quorum calls and single-node calls for the `one_way.OneWay` service.
 pub mod one_way_gorums {
     #![allow(dead_code)]
 
-    /// The service `one_way.OneWay` on a configuration of nodes.
+    /// A client that calls the `one_way.OneWay` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct OneWayConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl OneWayConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -724,14 +724,14 @@ pub mod one_way_gorums {
             self.0.node(id).map(OneWayNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = OneWayNode> + '_ {
             self.0.nodes().map(OneWayNode)
         }
 
         /// Appends an entry at every node.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn append(&self, request: super::Entry) -> gorums_runtime::Multicast {
             gorums_runtime::codegen::MulticastCall::<
                 methods::Append,
@@ -739,11 +739,11 @@ pub mod one_way_gorums {
                 .start()
         }
 
-        /// Calls `one_way.OneWay/AppendPerNode` on every node; nobody waits for replies.
+        /// Calls `one_way.OneWay/AppendPerNode` on every node; there are no replies.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn append_per_node(
             &self,
             request: super::Entry,
@@ -758,11 +758,11 @@ pub mod one_way_gorums {
                 .start()
         }
 
-        /// Appends entries in the order of the multicasts, on one stream to each node, as in the protos of 2017.
+        /// Appends entries in the order of the multicasts, on one stream to each node, as in Gorums before v0.2.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// Each node is sent all calls of this method on one stream, in their order.
+        /// Each node receives all calls of this method in order on one stream.
         pub fn append_in_order(
             &self,
             request: super::Entry,
@@ -773,13 +773,13 @@ pub mod one_way_gorums {
                 .start()
         }
 
-        /// Calls `one_way.OneWay/AppendInOrderPerNode` on every node; nobody waits for replies.
+        /// Calls `one_way.OneWay/AppendInOrderPerNode` on every node; there are no replies.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// Each node is sent all calls of this method on one stream, in their order.
+        /// Each node receives all calls of this method in order on one stream.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn append_in_order_per_node(
             &self,
             request: super::Entry,
@@ -795,32 +795,32 @@ pub mod one_way_gorums {
         }
     }
 
-    /// The service `one_way.OneWay` on one node.
+    /// A client that calls the `one_way.OneWay` service on one node.
     #[derive(Clone, Debug)]
     pub struct OneWayNode(gorums_runtime::codegen::NodeCaller);
 
     impl OneWayNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::one_way_client::OneWayClient<gorums_runtime::NodeChannel> {
@@ -829,26 +829,26 @@ pub mod one_way_gorums {
 
         /// Appends an entry at one node.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn append_to(&self, request: super::Entry) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::AppendTo>(&self.0, request)
         }
 
-        /// Sends `one_way.OneWay/Notify` to the node, one way.
+        /// Sends `one_way.OneWay/Notify` to the node without waiting for a reply.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn notify(&self, request: super::Entry) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Notify>(&self.0, request)
         }
     }
 
-    /// The calls of the service `one_way.OneWay`, to be implemented by mocks: code that is generic over it is
-    /// tested without replicas.
+    /// The calls of the `one_way.OneWay` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
-    /// A mock implements the functions that its test needs. The others panic.
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
     pub trait OneWayCalls: Send + Sync {
-        /// The same service, with `options` for each call made through the returned value.
+        /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
@@ -856,7 +856,7 @@ pub mod one_way_gorums {
             gorums_runtime::codegen::not_mocked("OneWayCalls::with_options")
         }
 
-        /// Makes the call [`OneWayConfiguration::append`].
+        /// Calls [`OneWayConfiguration::append`].
         fn append(
             &self,
             request: super::Entry,
@@ -866,7 +866,7 @@ pub mod one_way_gorums {
             gorums_runtime::codegen::not_mocked_future("OneWayCalls::append")
         }
 
-        /// Makes the call [`OneWayConfiguration::append_per_node`].
+        /// Calls [`OneWayConfiguration::append_per_node`].
         fn append_per_node(
             &self,
             request: super::Entry,
@@ -880,7 +880,7 @@ pub mod one_way_gorums {
             gorums_runtime::codegen::not_mocked_future("OneWayCalls::append_per_node")
         }
 
-        /// Makes the call [`OneWayConfiguration::append_in_order`].
+        /// Calls [`OneWayConfiguration::append_in_order`].
         fn append_in_order(
             &self,
             request: super::Entry,
@@ -890,7 +890,7 @@ pub mod one_way_gorums {
             gorums_runtime::codegen::not_mocked_future("OneWayCalls::append_in_order")
         }
 
-        /// Makes the call [`OneWayConfiguration::append_in_order_per_node`].
+        /// Calls [`OneWayConfiguration::append_in_order_per_node`].
         fn append_in_order_per_node(
             &self,
             request: super::Entry,
@@ -906,7 +906,7 @@ pub mod one_way_gorums {
             )
         }
 
-        /// Makes the call [`OneWayNode::append_to`] on `node`.
+        /// Calls [`OneWayNode::append_to`] on `node`.
         fn append_to(
             &self,
             node: gorums_runtime::NodeId,
@@ -917,7 +917,7 @@ pub mod one_way_gorums {
             gorums_runtime::codegen::not_mocked_future("OneWayCalls::append_to")
         }
 
-        /// Makes the call [`OneWayNode::notify`] on `node`.
+        /// Calls [`OneWayNode::notify`] on `node`.
         fn notify(
             &self,
             node: gorums_runtime::NodeId,
@@ -1001,13 +1001,13 @@ pub mod one_way_gorums {
         }
     }
 
-    /// What a replica of the service `one_way.OneWay` does with each call.
+    /// The request handlers of a `one_way.OneWay` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait OneWayReplica: Send + Sync + 'static {
         /// Appends an entry at every node.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn append(
             &self,
             ctx: &gorums_runtime::Context,
@@ -1016,16 +1016,16 @@ pub mod one_way_gorums {
 
         /// Handles `one_way.OneWay/AppendPerNode`.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn append_per_node(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Entry,
         ) -> impl std::future::Future<Output = ()> + Send;
 
-        /// Appends entries in the order of the multicasts, on one stream to each node, as in the protos of 2017.
+        /// Appends entries in the order of the multicasts, on one stream to each node, as in Gorums before v0.2.
         ///
-        /// Called for each request of the stream, one after the other. The caller waits for no reply.
+        /// Called sequentially for each request in the stream. The caller does not wait for a reply.
         fn append_in_order(
             &self,
             ctx: &gorums_runtime::Context,
@@ -1034,7 +1034,7 @@ pub mod one_way_gorums {
 
         /// Handles `one_way.OneWay/AppendInOrderPerNode`.
         ///
-        /// Called for each request of the stream, one after the other. The caller waits for no reply.
+        /// Called sequentially for each request in the stream. The caller does not wait for a reply.
         fn append_in_order_per_node(
             &self,
             ctx: &gorums_runtime::Context,
@@ -1043,7 +1043,7 @@ pub mod one_way_gorums {
 
         /// Appends an entry at one node.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn append_to(
             &self,
             ctx: &gorums_runtime::Context,
@@ -1052,7 +1052,7 @@ pub mod one_way_gorums {
 
         /// Handles `one_way.OneWay/Notify`.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn notify(
             &self,
             ctx: &gorums_runtime::Context,
@@ -1060,7 +1060,7 @@ pub mod one_way_gorums {
         ) -> impl std::future::Future<Output = ()> + Send;
     }
 
-    /// The service `one_way.OneWay` as a type.
+    /// The marker type of the `one_way.OneWay` service.
     #[derive(Clone, Copy, Debug)]
     pub struct OneWayService;
 
@@ -1083,10 +1083,10 @@ pub mod one_way_gorums {
         }
     }
 
-    /// A [`OneWayReplica`] as a service of a server.
+    /// Wraps a [`OneWayReplica`] so that it can be added to a server.
     pub type OneWayReplicaServer = gorums_runtime::server::ReplicaServer<OneWayService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `one_way.OneWay/Append`
         #[derive(Clone, Copy, Debug)]

@@ -12,13 +12,13 @@ pub struct Reply {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Summary {}
-/// Quorum calls and node calls of the service `options_async.Asyncs`.
+/// Quorum calls and single-node calls for the `options_async.Asyncs` service.
 pub mod asyncs_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `options_async.Asyncs`.
+    /// The quorum functions of the `options_async.Asyncs` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `options_async.Asyncs`",
@@ -26,56 +26,56 @@ pub mod asyncs_gorums {
         note = "add one with `with_spec`: `AsyncsConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait AsyncsQuorumSpec: Send + Sync + 'static {
-        /// Decides [`AsyncsConfiguration::async_custom`].
+        /// Computes the result of [`AsyncsConfiguration::async_custom`].
         fn async_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AsyncsConfiguration::async_per_node_custom`].
+        /// Computes the result of [`AsyncsConfiguration::async_per_node_custom`].
         fn async_per_node_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AsyncsConfiguration::async_req_custom`].
+        /// Computes the result of [`AsyncsConfiguration::async_req_custom`].
         fn async_req_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AsyncsConfiguration::async_req_per_node_custom`].
+        /// Computes the result of [`AsyncsConfiguration::async_req_per_node_custom`].
         fn async_req_per_node_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AsyncsConfiguration::quorum_call_async_custom`].
+        /// Computes the result of [`AsyncsConfiguration::quorum_call_async_custom`].
         fn quorum_call_async_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AsyncsConfiguration::quorum_call_async_per_node_custom`].
+        /// Computes the result of [`AsyncsConfiguration::quorum_call_async_per_node_custom`].
         fn quorum_call_async_per_node_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AsyncsConfiguration::quorum_call_async_req_custom`].
+        /// Computes the result of [`AsyncsConfiguration::quorum_call_async_req_custom`].
         fn quorum_call_async_req_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AsyncsConfiguration::quorum_call_async_req_per_node_custom`].
+        /// Computes the result of [`AsyncsConfiguration::quorum_call_async_req_per_node_custom`].
         fn quorum_call_async_req_per_node_custom_qf(
             &self,
             request: &super::Request,
@@ -83,7 +83,7 @@ pub mod asyncs_gorums {
         ) -> Option<super::Summary>;
     }
 
-    /// The service `options_async.Asyncs` on a configuration of nodes.
+    /// A client that calls the `options_async.Asyncs` service on a set of nodes.
     pub struct AsyncsConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for AsyncsConfiguration<Q> {
@@ -99,39 +99,39 @@ pub mod asyncs_gorums {
     }
 
     impl AsyncsConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> AsyncsConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`AsyncsQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`AsyncsQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> AsyncsConfiguration<S> {
             AsyncsConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -139,14 +139,14 @@ pub mod asyncs_gorums {
             self.0.node(id).map(AsyncsNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = AsyncsNode> + '_ {
             self.0.nodes().map(AsyncsNode)
         }
 
-        /// Calls `options_async.Asyncs/Async` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_async.Asyncs/Async` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// The call is sent as soon as the returned value is told how to aggregate the replies.
+        /// The call starts as soon as you choose an aggregation, without being awaited.
         pub fn r#async(
             &self,
             request: super::Request,
@@ -154,9 +154,9 @@ pub mod asyncs_gorums {
             gorums_runtime::AsyncCall::new(&self.0, request)
         }
 
-        /// Calls `options_async.Asyncs/AsyncCustom` on every node; [`AsyncsQuorumSpec::async_custom_qf`] decides.
+        /// Calls `options_async.Asyncs/AsyncCustom` on every node; [`AsyncsQuorumSpec::async_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn async_custom(
             &self,
             request: super::Request,
@@ -168,11 +168,11 @@ pub mod asyncs_gorums {
                 .start()
         }
 
-        /// Calls `options_async.Asyncs/AsyncPerNode` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_async.Asyncs/AsyncPerNode` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// The call is sent as soon as the returned value is told how to aggregate the replies.
+        /// The call starts as soon as you choose an aggregation, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn async_per_node(
             &self,
             request: super::Request,
@@ -184,11 +184,11 @@ pub mod asyncs_gorums {
             gorums_runtime::AsyncCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_async.Asyncs/AsyncPerNodeCustom` on every node; [`AsyncsQuorumSpec::async_per_node_custom_qf`] decides.
+        /// Calls `options_async.Asyncs/AsyncPerNodeCustom` on every node; [`AsyncsQuorumSpec::async_per_node_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn async_per_node_custom(
             &self,
             request: super::Request,
@@ -207,9 +207,9 @@ pub mod asyncs_gorums {
                 .start()
         }
 
-        /// Calls `options_async.Asyncs/AsyncReqCustom` on every node; [`AsyncsQuorumSpec::async_req_custom_qf`] decides.
+        /// Calls `options_async.Asyncs/AsyncReqCustom` on every node; [`AsyncsQuorumSpec::async_req_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn async_req_custom(
             &self,
             request: super::Request,
@@ -224,11 +224,11 @@ pub mod asyncs_gorums {
                 .start()
         }
 
-        /// Calls `options_async.Asyncs/AsyncReqPerNodeCustom` on every node; [`AsyncsQuorumSpec::async_req_per_node_custom_qf`] decides.
+        /// Calls `options_async.Asyncs/AsyncReqPerNodeCustom` on every node; [`AsyncsQuorumSpec::async_req_per_node_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn async_req_per_node_custom(
             &self,
             request: super::Request,
@@ -247,9 +247,9 @@ pub mod asyncs_gorums {
                 .start()
         }
 
-        /// Calls `options_async.Asyncs/AsyncOrdered` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_async.Asyncs/AsyncOrdered` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// The call is sent as soon as the returned value is told how to aggregate the replies.
+        /// The call starts as soon as you choose an aggregation, without being awaited.
         pub fn async_ordered(
             &self,
             request: super::Request,
@@ -257,9 +257,9 @@ pub mod asyncs_gorums {
             gorums_runtime::AsyncCall::new(&self.0, request)
         }
 
-        /// Calls `options_async.Asyncs/QuorumCallAsync` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_async.Asyncs/QuorumCallAsync` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// The call is sent as soon as the returned value is told how to aggregate the replies.
+        /// The call starts as soon as you choose an aggregation, without being awaited.
         pub fn quorum_call_async(
             &self,
             request: super::Request,
@@ -267,9 +267,9 @@ pub mod asyncs_gorums {
             gorums_runtime::AsyncCall::new(&self.0, request)
         }
 
-        /// Calls `options_async.Asyncs/QuorumCallAsyncCustom` on every node; [`AsyncsQuorumSpec::quorum_call_async_custom_qf`] decides.
+        /// Calls `options_async.Asyncs/QuorumCallAsyncCustom` on every node; [`AsyncsQuorumSpec::quorum_call_async_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn quorum_call_async_custom(
             &self,
             request: super::Request,
@@ -284,11 +284,11 @@ pub mod asyncs_gorums {
                 .start()
         }
 
-        /// Calls `options_async.Asyncs/QuorumCallAsyncPerNode` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_async.Asyncs/QuorumCallAsyncPerNode` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// The call is sent as soon as the returned value is told how to aggregate the replies.
+        /// The call starts as soon as you choose an aggregation, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn quorum_call_async_per_node(
             &self,
             request: super::Request,
@@ -300,11 +300,11 @@ pub mod asyncs_gorums {
             gorums_runtime::AsyncCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_async.Asyncs/QuorumCallAsyncPerNodeCustom` on every node; [`AsyncsQuorumSpec::quorum_call_async_per_node_custom_qf`] decides.
+        /// Calls `options_async.Asyncs/QuorumCallAsyncPerNodeCustom` on every node; [`AsyncsQuorumSpec::quorum_call_async_per_node_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn quorum_call_async_per_node_custom(
             &self,
             request: super::Request,
@@ -323,9 +323,9 @@ pub mod asyncs_gorums {
                 .start()
         }
 
-        /// Calls `options_async.Asyncs/QuorumCallAsyncReqCustom` on every node; [`AsyncsQuorumSpec::quorum_call_async_req_custom_qf`] decides.
+        /// Calls `options_async.Asyncs/QuorumCallAsyncReqCustom` on every node; [`AsyncsQuorumSpec::quorum_call_async_req_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn quorum_call_async_req_custom(
             &self,
             request: super::Request,
@@ -340,11 +340,11 @@ pub mod asyncs_gorums {
                 .start()
         }
 
-        /// Calls `options_async.Asyncs/QuorumCallAsyncReqPerNodeCustom` on every node; [`AsyncsQuorumSpec::quorum_call_async_req_per_node_custom_qf`] decides.
+        /// Calls `options_async.Asyncs/QuorumCallAsyncReqPerNodeCustom` on every node; [`AsyncsQuorumSpec::quorum_call_async_req_per_node_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn quorum_call_async_req_per_node_custom(
             &self,
             request: super::Request,
@@ -363,9 +363,9 @@ pub mod asyncs_gorums {
                 .start()
         }
 
-        /// Calls `options_async.Asyncs/QuorumCallAsyncOrdered` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_async.Asyncs/QuorumCallAsyncOrdered` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// The call is sent as soon as the returned value is told how to aggregate the replies.
+        /// The call starts as soon as you choose an aggregation, without being awaited.
         pub fn quorum_call_async_ordered(
             &self,
             request: super::Request,
@@ -374,33 +374,33 @@ pub mod asyncs_gorums {
         }
     }
 
-    /// The service `options_async.Asyncs` on one node.
+    /// A client that calls the `options_async.Asyncs` service on one node.
     #[derive(Clone, Debug)]
     pub struct AsyncsNode(gorums_runtime::codegen::NodeCaller);
 
     impl AsyncsNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `options_async.Asyncs/Async`
         #[derive(Clone, Copy, Debug)]

@@ -12,13 +12,13 @@ pub struct Reply {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Summary {}
-/// Quorum calls and node calls of the service `options_correctable.Correctables`.
+/// Quorum calls and single-node calls for the `options_correctable.Correctables` service.
 pub mod correctables_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `options_correctable.Correctables`.
+    /// The quorum functions of the `options_correctable.Correctables` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `options_correctable.Correctables`",
@@ -26,124 +26,124 @@ pub mod correctables_gorums {
         note = "add one with `with_spec`: `CorrectablesConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait CorrectablesQuorumSpec: Send + Sync + 'static {
-        /// Gives the levels of [`CorrectablesConfiguration::correctable`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable`].
         fn correctable_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_custom`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_custom`].
         fn correctable_custom_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_per_node`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_per_node`].
         fn correctable_per_node_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_per_node_custom`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_per_node_custom`].
         fn correctable_per_node_custom_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_req`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_req`].
         fn correctable_req_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_req_custom`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_req_custom`].
         fn correctable_req_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_req_per_node`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_req_per_node`].
         fn correctable_req_per_node_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_req_per_node_custom`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_req_per_node_custom`].
         fn correctable_req_per_node_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_ordered`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_ordered`].
         fn correctable_ordered_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_stream`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_stream`].
         fn correctable_stream_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_stream_custom`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_stream_custom`].
         fn correctable_stream_custom_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_stream_per_node`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_stream_per_node`].
         fn correctable_stream_per_node_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_stream_per_node_custom`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_stream_per_node_custom`].
         fn correctable_stream_per_node_custom_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_stream_req`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_stream_req`].
         fn correctable_stream_req_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_stream_req_custom`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_stream_req_custom`].
         fn correctable_stream_req_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_stream_req_per_node`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_stream_req_per_node`].
         fn correctable_stream_req_per_node_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_stream_req_per_node_custom`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_stream_req_per_node_custom`].
         fn correctable_stream_req_per_node_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`CorrectablesConfiguration::correctable_stream_ordered`].
+        /// Computes the current result and level of [`CorrectablesConfiguration::correctable_stream_ordered`].
         fn correctable_stream_ordered_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
     }
 
-    /// The service `options_correctable.Correctables` on a configuration of nodes.
+    /// A client that calls the `options_correctable.Correctables` service on a set of nodes.
     pub struct CorrectablesConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for CorrectablesConfiguration<Q> {
@@ -159,39 +159,39 @@ pub mod correctables_gorums {
     }
 
     impl CorrectablesConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> CorrectablesConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`CorrectablesQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`CorrectablesQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> CorrectablesConfiguration<S> {
             CorrectablesConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -199,14 +199,14 @@ pub mod correctables_gorums {
             self.0.node(id).map(CorrectablesNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = CorrectablesNode> + '_ {
             self.0.nodes().map(CorrectablesNode)
         }
 
-        /// Calls `options_correctable.Correctables/Correctable` on every node; [`CorrectablesQuorumSpec::correctable_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/Correctable` on every node; [`CorrectablesQuorumSpec::correctable_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable(
             &self,
             request: super::Request,
@@ -221,9 +221,9 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableCustom` on every node; [`CorrectablesQuorumSpec::correctable_custom_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableCustom` on every node; [`CorrectablesQuorumSpec::correctable_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_custom(
             &self,
             request: super::Request,
@@ -238,11 +238,11 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectablePerNode` on every node; [`CorrectablesQuorumSpec::correctable_per_node_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectablePerNode` on every node; [`CorrectablesQuorumSpec::correctable_per_node_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_per_node(
             &self,
             request: super::Request,
@@ -261,11 +261,11 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectablePerNodeCustom` on every node; [`CorrectablesQuorumSpec::correctable_per_node_custom_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectablePerNodeCustom` on every node; [`CorrectablesQuorumSpec::correctable_per_node_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_per_node_custom(
             &self,
             request: super::Request,
@@ -284,9 +284,9 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableReq` on every node; [`CorrectablesQuorumSpec::correctable_req_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableReq` on every node; [`CorrectablesQuorumSpec::correctable_req_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_req(
             &self,
             request: super::Request,
@@ -301,9 +301,9 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableReqCustom` on every node; [`CorrectablesQuorumSpec::correctable_req_custom_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableReqCustom` on every node; [`CorrectablesQuorumSpec::correctable_req_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_req_custom(
             &self,
             request: super::Request,
@@ -318,11 +318,11 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableReqPerNode` on every node; [`CorrectablesQuorumSpec::correctable_req_per_node_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableReqPerNode` on every node; [`CorrectablesQuorumSpec::correctable_req_per_node_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_req_per_node(
             &self,
             request: super::Request,
@@ -341,11 +341,11 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableReqPerNodeCustom` on every node; [`CorrectablesQuorumSpec::correctable_req_per_node_custom_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableReqPerNodeCustom` on every node; [`CorrectablesQuorumSpec::correctable_req_per_node_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_req_per_node_custom(
             &self,
             request: super::Request,
@@ -364,9 +364,9 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableOrdered` on every node; [`CorrectablesQuorumSpec::correctable_ordered_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableOrdered` on every node; [`CorrectablesQuorumSpec::correctable_ordered_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_ordered(
             &self,
             request: super::Request,
@@ -381,9 +381,9 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableStream` on every node; [`CorrectablesQuorumSpec::correctable_stream_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableStream` on every node; [`CorrectablesQuorumSpec::correctable_stream_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_stream(
             &self,
             request: super::Request,
@@ -398,9 +398,9 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableStreamCustom` on every node; [`CorrectablesQuorumSpec::correctable_stream_custom_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableStreamCustom` on every node; [`CorrectablesQuorumSpec::correctable_stream_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_stream_custom(
             &self,
             request: super::Request,
@@ -415,11 +415,11 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableStreamPerNode` on every node; [`CorrectablesQuorumSpec::correctable_stream_per_node_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableStreamPerNode` on every node; [`CorrectablesQuorumSpec::correctable_stream_per_node_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_stream_per_node(
             &self,
             request: super::Request,
@@ -438,11 +438,11 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableStreamPerNodeCustom` on every node; [`CorrectablesQuorumSpec::correctable_stream_per_node_custom_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableStreamPerNodeCustom` on every node; [`CorrectablesQuorumSpec::correctable_stream_per_node_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_stream_per_node_custom(
             &self,
             request: super::Request,
@@ -461,9 +461,9 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableStreamReq` on every node; [`CorrectablesQuorumSpec::correctable_stream_req_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableStreamReq` on every node; [`CorrectablesQuorumSpec::correctable_stream_req_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_stream_req(
             &self,
             request: super::Request,
@@ -478,9 +478,9 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableStreamReqCustom` on every node; [`CorrectablesQuorumSpec::correctable_stream_req_custom_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableStreamReqCustom` on every node; [`CorrectablesQuorumSpec::correctable_stream_req_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_stream_req_custom(
             &self,
             request: super::Request,
@@ -495,11 +495,11 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableStreamReqPerNode` on every node; [`CorrectablesQuorumSpec::correctable_stream_req_per_node_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableStreamReqPerNode` on every node; [`CorrectablesQuorumSpec::correctable_stream_req_per_node_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_stream_req_per_node(
             &self,
             request: super::Request,
@@ -518,11 +518,11 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableStreamReqPerNodeCustom` on every node; [`CorrectablesQuorumSpec::correctable_stream_req_per_node_custom_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableStreamReqPerNodeCustom` on every node; [`CorrectablesQuorumSpec::correctable_stream_req_per_node_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_stream_req_per_node_custom(
             &self,
             request: super::Request,
@@ -541,9 +541,9 @@ pub mod correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable.Correctables/CorrectableStreamOrdered` on every node; [`CorrectablesQuorumSpec::correctable_stream_ordered_qf`] gives the levels.
+        /// Calls `options_correctable.Correctables/CorrectableStreamOrdered` on every node; [`CorrectablesQuorumSpec::correctable_stream_ordered_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_stream_ordered(
             &self,
             request: super::Request,
@@ -559,33 +559,33 @@ pub mod correctables_gorums {
         }
     }
 
-    /// The service `options_correctable.Correctables` on one node.
+    /// A client that calls the `options_correctable.Correctables` service on one node.
     #[derive(Clone, Debug)]
     pub struct CorrectablesNode(gorums_runtime::codegen::NodeCaller);
 
     impl CorrectablesNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `options_correctable.Correctables/Correctable`
         #[derive(Clone, Copy, Debug)]

@@ -12,13 +12,13 @@ pub struct Reply {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Summary {}
-/// Quorum calls and node calls of the service `options_correctable_pr.StreamedCorrectables`.
+/// Quorum calls and single-node calls for the `options_correctable_pr.StreamedCorrectables` service.
 pub mod streamed_correctables_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `options_correctable_pr.StreamedCorrectables`.
+    /// The quorum functions of the `options_correctable_pr.StreamedCorrectables` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `options_correctable_pr.StreamedCorrectables`",
@@ -26,66 +26,66 @@ pub mod streamed_correctables_gorums {
         note = "add one with `with_spec`: `StreamedCorrectablesConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait StreamedCorrectablesQuorumSpec: Send + Sync + 'static {
-        /// Gives the levels of [`StreamedCorrectablesConfiguration::correctable_pr`].
+        /// Computes the current result and level of [`StreamedCorrectablesConfiguration::correctable_pr`].
         fn correctable_pr_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`StreamedCorrectablesConfiguration::correctable_pr_custom`].
+        /// Computes the current result and level of [`StreamedCorrectablesConfiguration::correctable_pr_custom`].
         fn correctable_pr_custom_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`StreamedCorrectablesConfiguration::correctable_pr_per_node`].
+        /// Computes the current result and level of [`StreamedCorrectablesConfiguration::correctable_pr_per_node`].
         fn correctable_pr_per_node_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`StreamedCorrectablesConfiguration::correctable_pr_per_node_custom`].
+        /// Computes the current result and level of [`StreamedCorrectablesConfiguration::correctable_pr_per_node_custom`].
         fn correctable_pr_per_node_custom_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`StreamedCorrectablesConfiguration::correctable_pr_req`].
+        /// Computes the current result and level of [`StreamedCorrectablesConfiguration::correctable_pr_req`].
         fn correctable_pr_req_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`StreamedCorrectablesConfiguration::correctable_pr_req_custom`].
+        /// Computes the current result and level of [`StreamedCorrectablesConfiguration::correctable_pr_req_custom`].
         fn correctable_pr_req_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`StreamedCorrectablesConfiguration::correctable_pr_req_per_node`].
+        /// Computes the current result and level of [`StreamedCorrectablesConfiguration::correctable_pr_req_per_node`].
         fn correctable_pr_req_per_node_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
 
-        /// Gives the levels of [`StreamedCorrectablesConfiguration::correctable_pr_req_per_node_custom`].
+        /// Computes the current result and level of [`StreamedCorrectablesConfiguration::correctable_pr_req_per_node_custom`].
         fn correctable_pr_req_per_node_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Summary>>;
 
-        /// Gives the levels of [`StreamedCorrectablesConfiguration::correctable_pr_ordered`].
+        /// Computes the current result and level of [`StreamedCorrectablesConfiguration::correctable_pr_ordered`].
         fn correctable_pr_ordered_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
     }
 
-    /// The service `options_correctable_pr.StreamedCorrectables` on a configuration of nodes.
+    /// A client that calls the `options_correctable_pr.StreamedCorrectables` service on a set of nodes.
     pub struct StreamedCorrectablesConfiguration<Q = ()>(
         gorums_runtime::codegen::Caller<Q>,
     );
@@ -103,39 +103,39 @@ pub mod streamed_correctables_gorums {
     }
 
     impl StreamedCorrectablesConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> StreamedCorrectablesConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`StreamedCorrectablesQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`StreamedCorrectablesQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> StreamedCorrectablesConfiguration<S> {
             StreamedCorrectablesConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -143,14 +143,14 @@ pub mod streamed_correctables_gorums {
             self.0.node(id).map(StreamedCorrectablesNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = StreamedCorrectablesNode> + '_ {
             self.0.nodes().map(StreamedCorrectablesNode)
         }
 
-        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePr` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_qf`] gives the levels.
+        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePr` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_pr(
             &self,
             request: super::Request,
@@ -165,9 +165,9 @@ pub mod streamed_correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrCustom` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_custom_qf`] gives the levels.
+        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrCustom` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_pr_custom(
             &self,
             request: super::Request,
@@ -182,11 +182,11 @@ pub mod streamed_correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrPerNode` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_per_node_qf`] gives the levels.
+        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrPerNode` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_per_node_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_pr_per_node(
             &self,
             request: super::Request,
@@ -205,11 +205,11 @@ pub mod streamed_correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrPerNodeCustom` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_per_node_custom_qf`] gives the levels.
+        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrPerNodeCustom` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_per_node_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_pr_per_node_custom(
             &self,
             request: super::Request,
@@ -228,9 +228,9 @@ pub mod streamed_correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrReq` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_req_qf`] gives the levels.
+        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrReq` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_req_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_pr_req(
             &self,
             request: super::Request,
@@ -245,9 +245,9 @@ pub mod streamed_correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrReqCustom` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_req_custom_qf`] gives the levels.
+        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrReqCustom` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_req_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_pr_req_custom(
             &self,
             request: super::Request,
@@ -262,11 +262,11 @@ pub mod streamed_correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrReqPerNode` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_req_per_node_qf`] gives the levels.
+        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrReqPerNode` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_req_per_node_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_pr_req_per_node(
             &self,
             request: super::Request,
@@ -285,11 +285,11 @@ pub mod streamed_correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrReqPerNodeCustom` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_req_per_node_custom_qf`] gives the levels.
+        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrReqPerNodeCustom` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_req_per_node_custom_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn correctable_pr_req_per_node_custom(
             &self,
             request: super::Request,
@@ -308,9 +308,9 @@ pub mod streamed_correctables_gorums {
                 .start()
         }
 
-        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrOrdered` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_ordered_qf`] gives the levels.
+        /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePrOrdered` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_ordered_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn correctable_pr_ordered(
             &self,
             request: super::Request,
@@ -326,33 +326,33 @@ pub mod streamed_correctables_gorums {
         }
     }
 
-    /// The service `options_correctable_pr.StreamedCorrectables` on one node.
+    /// A client that calls the `options_correctable_pr.StreamedCorrectables` service on one node.
     #[derive(Clone, Debug)]
     pub struct StreamedCorrectablesNode(gorums_runtime::codegen::NodeCaller);
 
     impl StreamedCorrectablesNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `options_correctable_pr.StreamedCorrectables/CorrectablePr`
         #[derive(Clone, Copy, Debug)]

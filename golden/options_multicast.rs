@@ -8,35 +8,35 @@ pub struct Request {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Reply {}
-/// Quorum calls and node calls of the service `options_multicast.Multicasts`.
+/// Quorum calls and single-node calls for the `options_multicast.Multicasts` service.
 pub mod multicasts_gorums {
     #![allow(dead_code)]
 
-    /// The service `options_multicast.Multicasts` on a configuration of nodes.
+    /// A client that calls the `options_multicast.Multicasts` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct MulticastsConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl MulticastsConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -44,16 +44,16 @@ pub mod multicasts_gorums {
             self.0.node(id).map(MulticastsNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = MulticastsNode> + '_ {
             self.0.nodes().map(MulticastsNode)
         }
 
-        /// Calls `options_multicast.Multicasts/MulticastStream` on every node; nobody waits for replies.
+        /// Calls `options_multicast.Multicasts/MulticastStream` on every node; there are no replies.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// Each node is sent all calls of this method on one stream, in their order.
+        /// Each node receives all calls of this method in order on one stream.
         pub fn multicast_stream(
             &self,
             request: super::Request,
@@ -64,13 +64,13 @@ pub mod multicasts_gorums {
                 .start()
         }
 
-        /// Calls `options_multicast.Multicasts/MulticastStreamPerNode` on every node; nobody waits for replies.
+        /// Calls `options_multicast.Multicasts/MulticastStreamPerNode` on every node; there are no replies.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// Each node is sent all calls of this method on one stream, in their order.
+        /// Each node receives all calls of this method in order on one stream.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn multicast_stream_per_node(
             &self,
             request: super::Request,
@@ -85,9 +85,9 @@ pub mod multicasts_gorums {
                 .start()
         }
 
-        /// Calls `options_multicast.Multicasts/Multicast` on every node; nobody waits for replies.
+        /// Calls `options_multicast.Multicasts/Multicast` on every node; there are no replies.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn multicast(&self, request: super::Request) -> gorums_runtime::Multicast {
             gorums_runtime::codegen::MulticastCall::<
                 methods::Multicast,
@@ -95,11 +95,11 @@ pub mod multicasts_gorums {
                 .start()
         }
 
-        /// Calls `options_multicast.Multicasts/MulticastPerNode` on every node; nobody waits for replies.
+        /// Calls `options_multicast.Multicasts/MulticastPerNode` on every node; there are no replies.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn multicast_per_node(
             &self,
             request: super::Request,
@@ -114,9 +114,9 @@ pub mod multicasts_gorums {
                 .start()
         }
 
-        /// Calls `options_multicast.Multicasts/MulticastOrdered` on every node; nobody waits for replies.
+        /// Calls `options_multicast.Multicasts/MulticastOrdered` on every node; there are no replies.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn multicast_ordered(
             &self,
             request: super::Request,
@@ -127,11 +127,11 @@ pub mod multicasts_gorums {
                 .start()
         }
 
-        /// Calls `options_multicast.Multicasts/MulticastStreamOrdered` on every node; nobody waits for replies.
+        /// Calls `options_multicast.Multicasts/MulticastStreamOrdered` on every node; there are no replies.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// Each node is sent all calls of this method on one stream, in their order.
+        /// Each node receives all calls of this method in order on one stream.
         pub fn multicast_stream_ordered(
             &self,
             request: super::Request,
@@ -143,33 +143,33 @@ pub mod multicasts_gorums {
         }
     }
 
-    /// The service `options_multicast.Multicasts` on one node.
+    /// A client that calls the `options_multicast.Multicasts` service on one node.
     #[derive(Clone, Debug)]
     pub struct MulticastsNode(gorums_runtime::codegen::NodeCaller);
 
     impl MulticastsNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `options_multicast.Multicasts/MulticastStream`
         #[derive(Clone, Copy, Debug)]

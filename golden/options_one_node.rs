@@ -8,35 +8,35 @@ pub struct Request {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Reply {}
-/// Quorum calls and node calls of the service `options_one_node.OneNode`.
+/// Quorum calls and single-node calls for the `options_one_node.OneNode` service.
 pub mod one_node_gorums {
     #![allow(dead_code)]
 
-    /// The service `options_one_node.OneNode` on a configuration of nodes.
+    /// A client that calls the `options_one_node.OneNode` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct OneNodeConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl OneNodeConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -44,33 +44,33 @@ pub mod one_node_gorums {
             self.0.node(id).map(OneNodeNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = OneNodeNode> + '_ {
             self.0.nodes().map(OneNodeNode)
         }
     }
 
-    /// The service `options_one_node.OneNode` on one node.
+    /// A client that calls the `options_one_node.OneNode` service on one node.
     #[derive(Clone, Debug)]
     pub struct OneNodeNode(gorums_runtime::codegen::NodeCaller);
 
     impl OneNodeNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
@@ -125,16 +125,16 @@ pub mod one_node_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
-        /// Sends `options_one_node.OneNode/Unicast` to the node, one way.
+        /// Sends `options_one_node.OneNode/Unicast` to the node without waiting for a reply.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn unicast(&self, request: super::Request) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Unicast>(&self.0, request)
         }
 
-        /// Sends `options_one_node.OneNode/UnicastOrdered` to the node, one way.
+        /// Sends `options_one_node.OneNode/UnicastOrdered` to the node without waiting for a reply.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn unicast_ordered(
             &self,
             request: super::Request,
@@ -143,7 +143,7 @@ pub mod one_node_gorums {
         }
     }
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `options_one_node.OneNode/Plain`
         #[derive(Clone, Copy, Debug)]

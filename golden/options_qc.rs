@@ -12,13 +12,13 @@ pub struct Reply {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Summary {}
-/// Quorum calls and node calls of the service `options_qc.QuorumCalls`.
+/// Quorum calls and single-node calls for the `options_qc.QuorumCalls` service.
 pub mod quorum_calls_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `options_qc.QuorumCalls`.
+    /// The quorum functions of the `options_qc.QuorumCalls` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `options_qc.QuorumCalls`",
@@ -26,66 +26,66 @@ pub mod quorum_calls_gorums {
         note = "add one with `with_spec`: `QuorumCallsConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait QuorumCallsQuorumSpec: Send + Sync + 'static {
-        /// Decides [`QuorumCallsConfiguration::qc`].
+        /// Computes the result of [`QuorumCallsConfiguration::qc`].
         fn qc_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
 
-        /// Decides [`QuorumCallsConfiguration::qc_custom`].
+        /// Computes the result of [`QuorumCallsConfiguration::qc_custom`].
         fn qc_custom_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`QuorumCallsConfiguration::qc_per_node`].
+        /// Computes the result of [`QuorumCallsConfiguration::qc_per_node`].
         fn qc_per_node_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
 
-        /// Decides [`QuorumCallsConfiguration::qc_per_node_custom`].
+        /// Computes the result of [`QuorumCallsConfiguration::qc_per_node_custom`].
         fn qc_per_node_custom_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`QuorumCallsConfiguration::qc_req`].
+        /// Computes the result of [`QuorumCallsConfiguration::qc_req`].
         fn qc_req_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
 
-        /// Decides [`QuorumCallsConfiguration::qc_req_custom`].
+        /// Computes the result of [`QuorumCallsConfiguration::qc_req_custom`].
         fn qc_req_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`QuorumCallsConfiguration::qc_req_per_node`].
+        /// Computes the result of [`QuorumCallsConfiguration::qc_req_per_node`].
         fn qc_req_per_node_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
 
-        /// Decides [`QuorumCallsConfiguration::qc_req_per_node_custom`].
+        /// Computes the result of [`QuorumCallsConfiguration::qc_req_per_node_custom`].
         fn qc_req_per_node_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`QuorumCallsConfiguration::qc_ordered`].
+        /// Computes the result of [`QuorumCallsConfiguration::qc_ordered`].
         fn qc_ordered_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
     }
 
-    /// The service `options_qc.QuorumCalls` on a configuration of nodes.
+    /// A client that calls the `options_qc.QuorumCalls` service on a set of nodes.
     pub struct QuorumCallsConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for QuorumCallsConfiguration<Q> {
@@ -101,39 +101,39 @@ pub mod quorum_calls_gorums {
     }
 
     impl QuorumCallsConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> QuorumCallsConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`QuorumCallsQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`QuorumCallsQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> QuorumCallsConfiguration<S> {
             QuorumCallsConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -141,12 +141,12 @@ pub mod quorum_calls_gorums {
             self.0.node(id).map(QuorumCallsNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = QuorumCallsNode> + '_ {
             self.0.nodes().map(QuorumCallsNode)
         }
 
-        /// Calls `options_qc.QuorumCalls/Qc` on every node; [`QuorumCallsQuorumSpec::qc_qf`] decides.
+        /// Calls `options_qc.QuorumCalls/Qc` on every node; [`QuorumCallsQuorumSpec::qc_qf`] computes the result.
         pub fn qc(
             &self,
             request: super::Request,
@@ -157,7 +157,7 @@ pub mod quorum_calls_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `options_qc.QuorumCalls/QcCustom` on every node; [`QuorumCallsQuorumSpec::qc_custom_qf`] decides.
+        /// Calls `options_qc.QuorumCalls/QcCustom` on every node; [`QuorumCallsQuorumSpec::qc_custom_qf`] computes the result.
         pub fn qc_custom(
             &self,
             request: super::Request,
@@ -168,9 +168,9 @@ pub mod quorum_calls_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `options_qc.QuorumCalls/QcPerNode` on every node; [`QuorumCallsQuorumSpec::qc_per_node_qf`] decides.
+        /// Calls `options_qc.QuorumCalls/QcPerNode` on every node; [`QuorumCallsQuorumSpec::qc_per_node_qf`] computes the result.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn qc_per_node(
             &self,
             request: super::Request,
@@ -185,9 +185,9 @@ pub mod quorum_calls_gorums {
             gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_qc.QuorumCalls/QcPerNodeCustom` on every node; [`QuorumCallsQuorumSpec::qc_per_node_custom_qf`] decides.
+        /// Calls `options_qc.QuorumCalls/QcPerNodeCustom` on every node; [`QuorumCallsQuorumSpec::qc_per_node_custom_qf`] computes the result.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn qc_per_node_custom(
             &self,
             request: super::Request,
@@ -202,7 +202,7 @@ pub mod quorum_calls_gorums {
             gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_qc.QuorumCalls/QcReq` on every node; [`QuorumCallsQuorumSpec::qc_req_qf`] decides.
+        /// Calls `options_qc.QuorumCalls/QcReq` on every node; [`QuorumCallsQuorumSpec::qc_req_qf`] computes the result.
         pub fn qc_req(
             &self,
             request: super::Request,
@@ -213,7 +213,7 @@ pub mod quorum_calls_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `options_qc.QuorumCalls/QcReqCustom` on every node; [`QuorumCallsQuorumSpec::qc_req_custom_qf`] decides.
+        /// Calls `options_qc.QuorumCalls/QcReqCustom` on every node; [`QuorumCallsQuorumSpec::qc_req_custom_qf`] computes the result.
         pub fn qc_req_custom(
             &self,
             request: super::Request,
@@ -224,9 +224,9 @@ pub mod quorum_calls_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `options_qc.QuorumCalls/QcReqPerNode` on every node; [`QuorumCallsQuorumSpec::qc_req_per_node_qf`] decides.
+        /// Calls `options_qc.QuorumCalls/QcReqPerNode` on every node; [`QuorumCallsQuorumSpec::qc_req_per_node_qf`] computes the result.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn qc_req_per_node(
             &self,
             request: super::Request,
@@ -241,9 +241,9 @@ pub mod quorum_calls_gorums {
             gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_qc.QuorumCalls/QcReqPerNodeCustom` on every node; [`QuorumCallsQuorumSpec::qc_req_per_node_custom_qf`] decides.
+        /// Calls `options_qc.QuorumCalls/QcReqPerNodeCustom` on every node; [`QuorumCallsQuorumSpec::qc_req_per_node_custom_qf`] computes the result.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn qc_req_per_node_custom(
             &self,
             request: super::Request,
@@ -258,7 +258,7 @@ pub mod quorum_calls_gorums {
             gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_qc.QuorumCalls/QcOrdered` on every node; [`QuorumCallsQuorumSpec::qc_ordered_qf`] decides.
+        /// Calls `options_qc.QuorumCalls/QcOrdered` on every node; [`QuorumCallsQuorumSpec::qc_ordered_qf`] computes the result.
         pub fn qc_ordered(
             &self,
             request: super::Request,
@@ -270,33 +270,33 @@ pub mod quorum_calls_gorums {
         }
     }
 
-    /// The service `options_qc.QuorumCalls` on one node.
+    /// A client that calls the `options_qc.QuorumCalls` service on one node.
     #[derive(Clone, Debug)]
     pub struct QuorumCallsNode(gorums_runtime::codegen::NodeCaller);
 
     impl QuorumCallsNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `options_qc.QuorumCalls/Qc`
         #[derive(Clone, Copy, Debug)]

@@ -12,13 +12,13 @@ pub struct Reply {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Summary {}
-/// Quorum calls and node calls of the service `options_qc_future.Futures`.
+/// Quorum calls and single-node calls for the `options_qc_future.Futures` service.
 pub mod futures_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `options_qc_future.Futures`.
+    /// The quorum functions of the `options_qc_future.Futures` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `options_qc_future.Futures`",
@@ -26,66 +26,66 @@ pub mod futures_gorums {
         note = "add one with `with_spec`: `FuturesConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait FuturesQuorumSpec: Send + Sync + 'static {
-        /// Decides [`FuturesConfiguration::qc_future`].
+        /// Computes the result of [`FuturesConfiguration::qc_future`].
         fn qc_future_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
 
-        /// Decides [`FuturesConfiguration::qc_future_custom`].
+        /// Computes the result of [`FuturesConfiguration::qc_future_custom`].
         fn qc_future_custom_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`FuturesConfiguration::qc_future_per_node`].
+        /// Computes the result of [`FuturesConfiguration::qc_future_per_node`].
         fn qc_future_per_node_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
 
-        /// Decides [`FuturesConfiguration::qc_future_per_node_custom`].
+        /// Computes the result of [`FuturesConfiguration::qc_future_per_node_custom`].
         fn qc_future_per_node_custom_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`FuturesConfiguration::qc_future_req`].
+        /// Computes the result of [`FuturesConfiguration::qc_future_req`].
         fn qc_future_req_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
 
-        /// Decides [`FuturesConfiguration::qc_future_req_custom`].
+        /// Computes the result of [`FuturesConfiguration::qc_future_req_custom`].
         fn qc_future_req_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`FuturesConfiguration::qc_future_req_per_node`].
+        /// Computes the result of [`FuturesConfiguration::qc_future_req_per_node`].
         fn qc_future_req_per_node_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
 
-        /// Decides [`FuturesConfiguration::qc_future_req_per_node_custom`].
+        /// Computes the result of [`FuturesConfiguration::qc_future_req_per_node_custom`].
         fn qc_future_req_per_node_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`FuturesConfiguration::qc_future_ordered`].
+        /// Computes the result of [`FuturesConfiguration::qc_future_ordered`].
         fn qc_future_ordered_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
     }
 
-    /// The service `options_qc_future.Futures` on a configuration of nodes.
+    /// A client that calls the `options_qc_future.Futures` service on a set of nodes.
     pub struct FuturesConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for FuturesConfiguration<Q> {
@@ -101,39 +101,39 @@ pub mod futures_gorums {
     }
 
     impl FuturesConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> FuturesConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`FuturesQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`FuturesQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> FuturesConfiguration<S> {
             FuturesConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -141,14 +141,14 @@ pub mod futures_gorums {
             self.0.node(id).map(FuturesNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = FuturesNode> + '_ {
             self.0.nodes().map(FuturesNode)
         }
 
-        /// Calls `options_qc_future.Futures/QcFuture` on every node; [`FuturesQuorumSpec::qc_future_qf`] decides.
+        /// Calls `options_qc_future.Futures/QcFuture` on every node; [`FuturesQuorumSpec::qc_future_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn qc_future(
             &self,
             request: super::Request,
@@ -160,9 +160,9 @@ pub mod futures_gorums {
                 .start()
         }
 
-        /// Calls `options_qc_future.Futures/QcFutureCustom` on every node; [`FuturesQuorumSpec::qc_future_custom_qf`] decides.
+        /// Calls `options_qc_future.Futures/QcFutureCustom` on every node; [`FuturesQuorumSpec::qc_future_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn qc_future_custom(
             &self,
             request: super::Request,
@@ -177,11 +177,11 @@ pub mod futures_gorums {
                 .start()
         }
 
-        /// Calls `options_qc_future.Futures/QcFuturePerNode` on every node; [`FuturesQuorumSpec::qc_future_per_node_qf`] decides.
+        /// Calls `options_qc_future.Futures/QcFuturePerNode` on every node; [`FuturesQuorumSpec::qc_future_per_node_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn qc_future_per_node(
             &self,
             request: super::Request,
@@ -200,11 +200,11 @@ pub mod futures_gorums {
                 .start()
         }
 
-        /// Calls `options_qc_future.Futures/QcFuturePerNodeCustom` on every node; [`FuturesQuorumSpec::qc_future_per_node_custom_qf`] decides.
+        /// Calls `options_qc_future.Futures/QcFuturePerNodeCustom` on every node; [`FuturesQuorumSpec::qc_future_per_node_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn qc_future_per_node_custom(
             &self,
             request: super::Request,
@@ -223,9 +223,9 @@ pub mod futures_gorums {
                 .start()
         }
 
-        /// Calls `options_qc_future.Futures/QcFutureReq` on every node; [`FuturesQuorumSpec::qc_future_req_qf`] decides.
+        /// Calls `options_qc_future.Futures/QcFutureReq` on every node; [`FuturesQuorumSpec::qc_future_req_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn qc_future_req(
             &self,
             request: super::Request,
@@ -237,9 +237,9 @@ pub mod futures_gorums {
                 .start()
         }
 
-        /// Calls `options_qc_future.Futures/QcFutureReqCustom` on every node; [`FuturesQuorumSpec::qc_future_req_custom_qf`] decides.
+        /// Calls `options_qc_future.Futures/QcFutureReqCustom` on every node; [`FuturesQuorumSpec::qc_future_req_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn qc_future_req_custom(
             &self,
             request: super::Request,
@@ -254,11 +254,11 @@ pub mod futures_gorums {
                 .start()
         }
 
-        /// Calls `options_qc_future.Futures/QcFutureReqPerNode` on every node; [`FuturesQuorumSpec::qc_future_req_per_node_qf`] decides.
+        /// Calls `options_qc_future.Futures/QcFutureReqPerNode` on every node; [`FuturesQuorumSpec::qc_future_req_per_node_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn qc_future_req_per_node(
             &self,
             request: super::Request,
@@ -277,11 +277,11 @@ pub mod futures_gorums {
                 .start()
         }
 
-        /// Calls `options_qc_future.Futures/QcFutureReqPerNodeCustom` on every node; [`FuturesQuorumSpec::qc_future_req_per_node_custom_qf`] decides.
+        /// Calls `options_qc_future.Futures/QcFutureReqPerNodeCustom` on every node; [`FuturesQuorumSpec::qc_future_req_per_node_custom_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn qc_future_req_per_node_custom(
             &self,
             request: super::Request,
@@ -300,9 +300,9 @@ pub mod futures_gorums {
                 .start()
         }
 
-        /// Calls `options_qc_future.Futures/QcFutureOrdered` on every node; [`FuturesQuorumSpec::qc_future_ordered_qf`] decides.
+        /// Calls `options_qc_future.Futures/QcFutureOrdered` on every node; [`FuturesQuorumSpec::qc_future_ordered_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn qc_future_ordered(
             &self,
             request: super::Request,
@@ -318,33 +318,33 @@ pub mod futures_gorums {
         }
     }
 
-    /// The service `options_qc_future.Futures` on one node.
+    /// A client that calls the `options_qc_future.Futures` service on one node.
     #[derive(Clone, Debug)]
     pub struct FuturesNode(gorums_runtime::codegen::NodeCaller);
 
     impl FuturesNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `options_qc_future.Futures/QcFuture`
         #[derive(Clone, Copy, Debug)]

@@ -12,13 +12,13 @@ pub struct Reply {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Summary {}
-/// Quorum calls and node calls of the service `options_quorumcall.Aggregates`.
+/// Quorum calls and single-node calls for the `options_quorumcall.Aggregates` service.
 pub mod aggregates_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `options_quorumcall.Aggregates`.
+    /// The quorum functions of the `options_quorumcall.Aggregates` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `options_quorumcall.Aggregates`",
@@ -26,56 +26,56 @@ pub mod aggregates_gorums {
         note = "add one with `with_spec`: `AggregatesConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait AggregatesQuorumSpec: Send + Sync + 'static {
-        /// Decides [`AggregatesConfiguration::quorum_call_custom`].
+        /// Computes the result of [`AggregatesConfiguration::quorum_call_custom`].
         fn quorum_call_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AggregatesConfiguration::quorum_call_per_node_custom`].
+        /// Computes the result of [`AggregatesConfiguration::quorum_call_per_node_custom`].
         fn quorum_call_per_node_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AggregatesConfiguration::quorum_call_req_custom`].
+        /// Computes the result of [`AggregatesConfiguration::quorum_call_req_custom`].
         fn quorum_call_req_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AggregatesConfiguration::quorum_call_req_per_node_custom`].
+        /// Computes the result of [`AggregatesConfiguration::quorum_call_req_per_node_custom`].
         fn quorum_call_req_per_node_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AggregatesConfiguration::quorum_call_stream_custom`].
+        /// Computes the result of [`AggregatesConfiguration::quorum_call_stream_custom`].
         fn quorum_call_stream_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AggregatesConfiguration::quorum_call_stream_per_node_custom`].
+        /// Computes the result of [`AggregatesConfiguration::quorum_call_stream_per_node_custom`].
         fn quorum_call_stream_per_node_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AggregatesConfiguration::quorum_call_stream_req_custom`].
+        /// Computes the result of [`AggregatesConfiguration::quorum_call_stream_req_custom`].
         fn quorum_call_stream_req_custom_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
 
-        /// Decides [`AggregatesConfiguration::quorum_call_stream_req_per_node_custom`].
+        /// Computes the result of [`AggregatesConfiguration::quorum_call_stream_req_per_node_custom`].
         fn quorum_call_stream_req_per_node_custom_qf(
             &self,
             request: &super::Request,
@@ -83,7 +83,7 @@ pub mod aggregates_gorums {
         ) -> Option<super::Summary>;
     }
 
-    /// The service `options_quorumcall.Aggregates` on a configuration of nodes.
+    /// A client that calls the `options_quorumcall.Aggregates` service on a set of nodes.
     pub struct AggregatesConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for AggregatesConfiguration<Q> {
@@ -99,39 +99,39 @@ pub mod aggregates_gorums {
     }
 
     impl AggregatesConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> AggregatesConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`AggregatesQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`AggregatesQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> AggregatesConfiguration<S> {
             AggregatesConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -139,12 +139,12 @@ pub mod aggregates_gorums {
             self.0.node(id).map(AggregatesNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = AggregatesNode> + '_ {
             self.0.nodes().map(AggregatesNode)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCall` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_quorumcall.Aggregates/QuorumCall` on every node; the caller chooses how to aggregate the replies.
         pub fn quorum_call(
             &self,
             request: super::Request,
@@ -152,7 +152,7 @@ pub mod aggregates_gorums {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallCustom` on every node; [`AggregatesQuorumSpec::quorum_call_custom_qf`] decides.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallCustom` on every node; [`AggregatesQuorumSpec::quorum_call_custom_qf`] computes the result.
         pub fn quorum_call_custom(
             &self,
             request: super::Request,
@@ -163,9 +163,9 @@ pub mod aggregates_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallPerNode` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallPerNode` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn quorum_call_per_node(
             &self,
             request: super::Request,
@@ -177,9 +177,9 @@ pub mod aggregates_gorums {
             gorums_runtime::AggregateCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallPerNodeCustom` on every node; [`AggregatesQuorumSpec::quorum_call_per_node_custom_qf`] decides.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallPerNodeCustom` on every node; [`AggregatesQuorumSpec::quorum_call_per_node_custom_qf`] computes the result.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn quorum_call_per_node_custom(
             &self,
             request: super::Request,
@@ -194,7 +194,7 @@ pub mod aggregates_gorums {
             gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallReqCustom` on every node; [`AggregatesQuorumSpec::quorum_call_req_custom_qf`] decides.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallReqCustom` on every node; [`AggregatesQuorumSpec::quorum_call_req_custom_qf`] computes the result.
         pub fn quorum_call_req_custom(
             &self,
             request: super::Request,
@@ -205,9 +205,9 @@ pub mod aggregates_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallReqPerNodeCustom` on every node; [`AggregatesQuorumSpec::quorum_call_req_per_node_custom_qf`] decides.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallReqPerNodeCustom` on every node; [`AggregatesQuorumSpec::quorum_call_req_per_node_custom_qf`] computes the result.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn quorum_call_req_per_node_custom(
             &self,
             request: super::Request,
@@ -222,7 +222,7 @@ pub mod aggregates_gorums {
             gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallOrdered` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallOrdered` on every node; the caller chooses how to aggregate the replies.
         pub fn quorum_call_ordered(
             &self,
             request: super::Request,
@@ -230,7 +230,7 @@ pub mod aggregates_gorums {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallStream` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallStream` on every node; the caller chooses how to aggregate the replies.
         pub fn quorum_call_stream(
             &self,
             request: super::Request,
@@ -238,7 +238,7 @@ pub mod aggregates_gorums {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamCustom` on every node; [`AggregatesQuorumSpec::quorum_call_stream_custom_qf`] decides.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamCustom` on every node; [`AggregatesQuorumSpec::quorum_call_stream_custom_qf`] computes the result.
         pub fn quorum_call_stream_custom(
             &self,
             request: super::Request,
@@ -249,9 +249,9 @@ pub mod aggregates_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamPerNode` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamPerNode` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn quorum_call_stream_per_node(
             &self,
             request: super::Request,
@@ -263,9 +263,9 @@ pub mod aggregates_gorums {
             gorums_runtime::AggregateCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamPerNodeCustom` on every node; [`AggregatesQuorumSpec::quorum_call_stream_per_node_custom_qf`] decides.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamPerNodeCustom` on every node; [`AggregatesQuorumSpec::quorum_call_stream_per_node_custom_qf`] computes the result.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn quorum_call_stream_per_node_custom(
             &self,
             request: super::Request,
@@ -280,7 +280,7 @@ pub mod aggregates_gorums {
             gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamReqCustom` on every node; [`AggregatesQuorumSpec::quorum_call_stream_req_custom_qf`] decides.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamReqCustom` on every node; [`AggregatesQuorumSpec::quorum_call_stream_req_custom_qf`] computes the result.
         pub fn quorum_call_stream_req_custom(
             &self,
             request: super::Request,
@@ -291,9 +291,9 @@ pub mod aggregates_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamReqPerNodeCustom` on every node; [`AggregatesQuorumSpec::quorum_call_stream_req_per_node_custom_qf`] decides.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamReqPerNodeCustom` on every node; [`AggregatesQuorumSpec::quorum_call_stream_req_per_node_custom_qf`] computes the result.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn quorum_call_stream_req_per_node_custom(
             &self,
             request: super::Request,
@@ -308,7 +308,7 @@ pub mod aggregates_gorums {
             gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamOrdered` on every node; the caller says how to aggregate the replies.
+        /// Calls `options_quorumcall.Aggregates/QuorumCallStreamOrdered` on every node; the caller chooses how to aggregate the replies.
         pub fn quorum_call_stream_ordered(
             &self,
             request: super::Request,
@@ -317,33 +317,33 @@ pub mod aggregates_gorums {
         }
     }
 
-    /// The service `options_quorumcall.Aggregates` on one node.
+    /// A client that calls the `options_quorumcall.Aggregates` service on one node.
     #[derive(Clone, Debug)]
     pub struct AggregatesNode(gorums_runtime::codegen::NodeCaller);
 
     impl AggregatesNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `options_quorumcall.Aggregates/QuorumCall`
         #[derive(Clone, Copy, Debug)]

@@ -48,37 +48,37 @@ pub struct WriteResponse {
     pub new: bool,
 }
 
-/// Quorum calls and node calls of the service `proto.Storage`.
+/// Quorum calls and single-node calls for the `proto.Storage` service.
 ///
 /// Stores values by key.
 pub mod storage_gorums {
     #![allow(dead_code)]
 
-    /// The service `proto.Storage` on a configuration of nodes.
+    /// A client that calls the `proto.Storage` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct StorageConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl StorageConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -86,7 +86,7 @@ pub mod storage_gorums {
             self.0.node(id).map(StorageNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = StorageNode> + '_ {
             self.0.nodes().map(StorageNode)
         }
@@ -115,9 +115,9 @@ pub mod storage_gorums {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
-        /// Writes to all nodes, and waits for no reply.
+        /// Writes to all nodes without waiting for a reply.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn write_multicast(
             &self,
             request: super::WriteRequest,
@@ -129,27 +129,27 @@ pub mod storage_gorums {
         }
     }
 
-    /// The service `proto.Storage` on one node.
+    /// A client that calls the `proto.Storage` service on one node.
     #[derive(Clone, Debug)]
     pub struct StorageNode(gorums_runtime::codegen::NodeCaller);
 
     impl StorageNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
@@ -170,9 +170,9 @@ pub mod storage_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
-        /// Writes to one node, and waits for no reply.
+        /// Writes to one node without waiting for a reply.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn write_unicast(
             &self,
             request: super::WriteRequest,
@@ -181,9 +181,9 @@ pub mod storage_gorums {
         }
     }
 
-    /// What a replica of the service `proto.Storage` does with each call.
+    /// The request handlers of a `proto.Storage` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait StorageReplica: Send + Sync + 'static {
         /// Reads from one node.
         fn read_rpc(
@@ -223,7 +223,7 @@ pub mod storage_gorums {
 
         /// Reads what each node sends, one reply after the other.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn read_correctable(
             &self,
             ctx: &gorums_runtime::Context,
@@ -233,18 +233,18 @@ pub mod storage_gorums {
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;
 
-        /// Writes to one node, and waits for no reply.
+        /// Writes to one node without waiting for a reply.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn write_unicast(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::WriteRequest,
         ) -> impl std::future::Future<Output = ()> + Send;
 
-        /// Writes to all nodes, and waits for no reply.
+        /// Writes to all nodes without waiting for a reply.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn write_multicast(
             &self,
             ctx: &gorums_runtime::Context,
@@ -252,7 +252,7 @@ pub mod storage_gorums {
         ) -> impl std::future::Future<Output = ()> + Send;
     }
 
-    /// The service `proto.Storage` as a type.
+    /// The marker type of the `proto.Storage` service.
     #[derive(Clone, Copy, Debug)]
     pub struct StorageService;
 
@@ -273,12 +273,12 @@ pub mod storage_gorums {
         }
     }
 
-    /// A [`StorageReplica`] as a service of a server.
+    /// Wraps a [`StorageReplica`] so that it can be added to a server.
     pub type StorageReplicaServer = gorums_runtime::server::ReplicaServer<
         StorageService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `proto.Storage/ReadRPC`
         #[derive(Clone, Copy, Debug)]

@@ -68,7 +68,7 @@ pub struct Defaults {
     pub text: ::core::option::Option<::gorums_runtime::prost::alloc::string::String>,
 }
 
-/// Contains itself by groups.
+/// Recursive through groups.
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Grouped {
@@ -207,13 +207,13 @@ impl Mode {
     }
 }
 
-/// Quorum calls and node calls of the service `proto2.Proto2`.
+/// Quorum calls and single-node calls for the `proto2.Proto2` service.
 pub mod proto2_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `proto2.Proto2`.
+    /// The quorum functions of the `proto2.Proto2` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `proto2.Proto2`",
@@ -221,14 +221,14 @@ pub mod proto2_gorums {
         note = "add one with `with_spec`: `Proto2Configuration::new(members).with_spec(spec)`"
     )]
     pub trait Proto2QuorumSpec: Send + Sync + 'static {
-        /// Decides [`Proto2Configuration::get`].
+        /// Computes the result of [`Proto2Configuration::get`].
         fn get_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
     }
 
-    /// The service `proto2.Proto2` on a configuration of nodes.
+    /// A client that calls the `proto2.Proto2` service on a set of nodes.
     pub struct Proto2Configuration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for Proto2Configuration<Q> {
@@ -244,39 +244,39 @@ pub mod proto2_gorums {
     }
 
     impl Proto2Configuration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> Proto2Configuration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`Proto2QuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`Proto2QuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> Proto2Configuration<S> {
             Proto2Configuration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -284,12 +284,12 @@ pub mod proto2_gorums {
             self.0.node(id).map(Proto2Node)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = Proto2Node> + '_ {
             self.0.nodes().map(Proto2Node)
         }
 
-        /// Calls `proto2.Proto2/Get` on every node; [`Proto2QuorumSpec::get_qf`] decides.
+        /// Calls `proto2.Proto2/Get` on every node; [`Proto2QuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
             request: super::Request,
@@ -301,35 +301,35 @@ pub mod proto2_gorums {
         }
     }
 
-    /// The service `proto2.Proto2` on one node.
+    /// A client that calls the `proto2.Proto2` service on one node.
     #[derive(Clone, Debug)]
     pub struct Proto2Node(gorums_runtime::codegen::NodeCaller);
 
     impl Proto2Node {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// What a replica of the service `proto2.Proto2` does with each call.
+    /// The request handlers of a `proto2.Proto2` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait Proto2Replica: Send + Sync + 'static {
         /// Handles `proto2.Proto2/Get`.
         fn get(
@@ -341,7 +341,7 @@ pub mod proto2_gorums {
         > + Send;
     }
 
-    /// The service `proto2.Proto2` as a type.
+    /// The marker type of the `proto2.Proto2` service.
     #[derive(Clone, Copy, Debug)]
     pub struct Proto2Service;
 
@@ -355,10 +355,10 @@ pub mod proto2_gorums {
         }
     }
 
-    /// A [`Proto2Replica`] as a service of a server.
+    /// Wraps a [`Proto2Replica`] so that it can be added to a server.
     pub type Proto2ReplicaServer = gorums_runtime::server::ReplicaServer<Proto2Service>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `proto2.Proto2/Get`
         #[derive(Clone, Copy, Debug)]

@@ -44,13 +44,13 @@ pub struct MyState {
     pub extra: i64,
 }
 
-/// Quorum calls and node calls of the service `register_2017.Register`.
+/// Quorum calls and single-node calls for the `register_2017.Register` service.
 pub mod register_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `register_2017.Register`.
+    /// The quorum functions of the `register_2017.Register` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `register_2017.Register`",
@@ -58,58 +58,58 @@ pub mod register_gorums {
         note = "add one with `with_spec`: `RegisterConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait RegisterQuorumSpec: Send + Sync + 'static {
-        /// Decides [`RegisterConfiguration::read`].
+        /// Computes the result of [`RegisterConfiguration::read`].
         fn read_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::State>,
         ) -> Option<super::State>;
 
-        /// Decides [`RegisterConfiguration::read_future`].
+        /// Computes the result of [`RegisterConfiguration::read_future`].
         fn read_future_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::State>,
         ) -> Option<super::State>;
 
-        /// Decides [`RegisterConfiguration::read_custom_return`].
+        /// Computes the result of [`RegisterConfiguration::read_custom_return`].
         fn read_custom_return_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::State>,
         ) -> Option<super::MyState>;
 
-        /// Gives the levels of [`RegisterConfiguration::read_correctable`].
+        /// Computes the current result and level of [`RegisterConfiguration::read_correctable`].
         fn read_correctable_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::State>,
         ) -> Option<gorums_runtime::Correction<super::State>>;
 
-        /// Gives the levels of [`RegisterConfiguration::read_prelim`].
+        /// Computes the current result and level of [`RegisterConfiguration::read_prelim`].
         fn read_prelim_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::State>,
         ) -> Option<gorums_runtime::Correction<super::State>>;
 
-        /// Decides [`RegisterConfiguration::write`].
+        /// Computes the result of [`RegisterConfiguration::write`].
         fn write_qf(
             &self,
             request: &super::State,
             replies: &mut gorums_runtime::Replies<super::WriteResponse>,
         ) -> Option<super::WriteResponse>;
 
-        /// Decides [`RegisterConfiguration::write_future`].
+        /// Computes the result of [`RegisterConfiguration::write_future`].
         fn write_future_qf(
             &self,
             request: &super::State,
             replies: &mut gorums_runtime::Replies<super::WriteResponse>,
         ) -> Option<super::WriteResponse>;
 
-        /// Decides [`RegisterConfiguration::write_per_node`].
+        /// Computes the result of [`RegisterConfiguration::write_per_node`].
         fn write_per_node_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::WriteResponse>,
         ) -> Option<super::WriteResponse>;
     }
 
-    /// The service `register_2017.Register` on a configuration of nodes.
+    /// A client that calls the `register_2017.Register` service on a set of nodes.
     pub struct RegisterConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for RegisterConfiguration<Q> {
@@ -125,39 +125,39 @@ pub mod register_gorums {
     }
 
     impl RegisterConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> RegisterConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`RegisterQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`RegisterQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> RegisterConfiguration<S> {
             RegisterConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -165,7 +165,7 @@ pub mod register_gorums {
             self.0.node(id).map(RegisterNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = RegisterNode> + '_ {
             self.0.nodes().map(RegisterNode)
         }
@@ -181,9 +181,9 @@ pub mod register_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Reads the latest state of a quorum; the result is waited for later.
+        /// Reads the latest state of a quorum; the result can be awaited later.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn read_future(
             &self,
             request: super::ReadRequest,
@@ -195,7 +195,7 @@ pub mod register_gorums {
                 .start()
         }
 
-        /// Reads the latest state of a quorum as a type of its own.
+        /// Reads the latest state of a quorum as a custom type.
         pub fn read_custom_return(
             &self,
             request: super::ReadRequest,
@@ -208,7 +208,7 @@ pub mod register_gorums {
 
         /// Reads a state that gets better as replicas answer.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn read_correctable(
             &self,
             request: super::ReadRequest,
@@ -225,7 +225,7 @@ pub mod register_gorums {
 
         /// Reads a state that gets better with each of the states that the replicas stream.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn read_prelim(
             &self,
             request: super::ReadRequest,
@@ -251,9 +251,9 @@ pub mod register_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Writes a state to a quorum; the result is waited for later.
+        /// Writes a state to a quorum; the result can be awaited later.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn write_future(
             &self,
             request: super::State,
@@ -267,9 +267,9 @@ pub mod register_gorums {
 
         /// Writes a state to all replicas, which do not answer.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         ///
-        /// Each node is sent all calls of this method on one stream, in their order.
+        /// Each node receives all calls of this method in order on one stream.
         pub fn write_async(&self, request: super::State) -> gorums_runtime::Multicast {
             gorums_runtime::codegen::MulticastCall::<
                 methods::WriteAsync,
@@ -277,9 +277,9 @@ pub mod register_gorums {
                 .start()
         }
 
-        /// Writes to each replica a state of its own.
+        /// Writes a different state to each replica.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn write_per_node(
             &self,
             request: super::State,
@@ -295,27 +295,27 @@ pub mod register_gorums {
         }
     }
 
-    /// The service `register_2017.Register` on one node.
+    /// A client that calls the `register_2017.Register` service on one node.
     #[derive(Clone, Debug)]
     pub struct RegisterNode(gorums_runtime::codegen::NodeCaller);
 
     impl RegisterNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
@@ -329,13 +329,13 @@ pub mod register_gorums {
         }
     }
 
-    /// The calls of the service `register_2017.Register`, to be implemented by mocks: code that is generic over it is
-    /// tested without replicas.
+    /// The calls of the `register_2017.Register` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
-    /// A mock implements the functions that its test needs. The others panic.
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
     pub trait RegisterCalls: Send + Sync {
-        /// The same service, with `options` for each call made through the returned value.
+        /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
@@ -343,7 +343,7 @@ pub mod register_gorums {
             gorums_runtime::codegen::not_mocked("RegisterCalls::with_options")
         }
 
-        /// Makes the call [`RegisterNode::read_no_qc`] on `node`.
+        /// Calls [`RegisterNode::read_no_qc`] on `node`.
         fn read_no_qc(
             &self,
             node: gorums_runtime::NodeId,
@@ -354,7 +354,7 @@ pub mod register_gorums {
             gorums_runtime::codegen::not_mocked_future("RegisterCalls::read_no_qc")
         }
 
-        /// Makes the call [`RegisterConfiguration::read`].
+        /// Calls [`RegisterConfiguration::read`].
         fn read(
             &self,
             request: super::ReadRequest,
@@ -364,7 +364,7 @@ pub mod register_gorums {
             gorums_runtime::codegen::not_mocked_future("RegisterCalls::read")
         }
 
-        /// Makes the call [`RegisterConfiguration::read_future`].
+        /// Calls [`RegisterConfiguration::read_future`].
         fn read_future(
             &self,
             request: super::ReadRequest,
@@ -374,7 +374,7 @@ pub mod register_gorums {
             gorums_runtime::codegen::not_mocked_future("RegisterCalls::read_future")
         }
 
-        /// Makes the call [`RegisterConfiguration::read_custom_return`].
+        /// Calls [`RegisterConfiguration::read_custom_return`].
         fn read_custom_return(
             &self,
             request: super::ReadRequest,
@@ -386,7 +386,7 @@ pub mod register_gorums {
             )
         }
 
-        /// Makes the call [`RegisterConfiguration::read_correctable`].
+        /// Calls [`RegisterConfiguration::read_correctable`].
         fn read_correctable(
             &self,
             request: super::ReadRequest,
@@ -394,7 +394,7 @@ pub mod register_gorums {
             gorums_runtime::codegen::not_mocked("RegisterCalls::read_correctable")
         }
 
-        /// Makes the call [`RegisterConfiguration::read_prelim`].
+        /// Calls [`RegisterConfiguration::read_prelim`].
         fn read_prelim(
             &self,
             request: super::ReadRequest,
@@ -402,7 +402,7 @@ pub mod register_gorums {
             gorums_runtime::codegen::not_mocked("RegisterCalls::read_prelim")
         }
 
-        /// Makes the call [`RegisterConfiguration::write`].
+        /// Calls [`RegisterConfiguration::write`].
         fn write(
             &self,
             request: super::State,
@@ -415,7 +415,7 @@ pub mod register_gorums {
             gorums_runtime::codegen::not_mocked_future("RegisterCalls::write")
         }
 
-        /// Makes the call [`RegisterConfiguration::write_future`].
+        /// Calls [`RegisterConfiguration::write_future`].
         fn write_future(
             &self,
             request: super::State,
@@ -428,7 +428,7 @@ pub mod register_gorums {
             gorums_runtime::codegen::not_mocked_future("RegisterCalls::write_future")
         }
 
-        /// Makes the call [`RegisterConfiguration::write_async`].
+        /// Calls [`RegisterConfiguration::write_async`].
         fn write_async(
             &self,
             request: super::State,
@@ -438,7 +438,7 @@ pub mod register_gorums {
             gorums_runtime::codegen::not_mocked_future("RegisterCalls::write_async")
         }
 
-        /// Makes the call [`RegisterConfiguration::write_per_node`].
+        /// Calls [`RegisterConfiguration::write_per_node`].
         fn write_per_node(
             &self,
             request: super::State,
@@ -565,9 +565,9 @@ pub mod register_gorums {
         }
     }
 
-    /// What a replica of the service `register_2017.Register` does with each call.
+    /// The request handlers of a `register_2017.Register` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait RegisterReplica: Send + Sync + 'static {
         /// A plain call to one node.
         fn read_no_qc(
@@ -587,7 +587,7 @@ pub mod register_gorums {
             Output = Result<super::State, gorums_runtime::tonic::Status>,
         > + Send;
 
-        /// Reads the latest state of a quorum; the result is waited for later.
+        /// Reads the latest state of a quorum; the result can be awaited later.
         fn read_future(
             &self,
             ctx: &gorums_runtime::Context,
@@ -596,7 +596,7 @@ pub mod register_gorums {
             Output = Result<super::State, gorums_runtime::tonic::Status>,
         > + Send;
 
-        /// Reads the latest state of a quorum as a type of its own.
+        /// Reads the latest state of a quorum as a custom type.
         fn read_custom_return(
             &self,
             ctx: &gorums_runtime::Context,
@@ -616,7 +616,7 @@ pub mod register_gorums {
 
         /// Reads a state that gets better with each of the states that the replicas stream.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn read_prelim(
             &self,
             ctx: &gorums_runtime::Context,
@@ -635,7 +635,7 @@ pub mod register_gorums {
             Output = Result<super::WriteResponse, gorums_runtime::tonic::Status>,
         > + Send;
 
-        /// Writes a state to a quorum; the result is waited for later.
+        /// Writes a state to a quorum; the result can be awaited later.
         fn write_future(
             &self,
             ctx: &gorums_runtime::Context,
@@ -646,14 +646,14 @@ pub mod register_gorums {
 
         /// Writes a state to all replicas, which do not answer.
         ///
-        /// Called for each request of the stream, one after the other. The caller waits for no reply.
+        /// Called sequentially for each request in the stream. The caller does not wait for a reply.
         fn write_async(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::State,
         ) -> impl std::future::Future<Output = ()> + Send;
 
-        /// Writes to each replica a state of its own.
+        /// Writes a different state to each replica.
         fn write_per_node(
             &self,
             ctx: &gorums_runtime::Context,
@@ -663,7 +663,7 @@ pub mod register_gorums {
         > + Send;
     }
 
-    /// The service `register_2017.Register` as a type.
+    /// The marker type of the `register_2017.Register` service.
     #[derive(Clone, Copy, Debug)]
     pub struct RegisterService;
 
@@ -687,12 +687,12 @@ pub mod register_gorums {
         }
     }
 
-    /// A [`RegisterReplica`] as a service of a server.
+    /// Wraps a [`RegisterReplica`] so that it can be added to a server.
     pub type RegisterReplicaServer = gorums_runtime::server::ReplicaServer<
         RegisterService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `register_2017.Register/ReadNoQC`
         #[derive(Clone, Copy, Debug)]

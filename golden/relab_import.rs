@@ -141,13 +141,13 @@ pub mod relab_client {
     }
 }
 
-/// Quorum calls and node calls of the service `relab_import.Relab`.
+/// Quorum calls and single-node calls for the `relab_import.Relab` service.
 pub mod relab_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `relab_import.Relab`.
+    /// The quorum functions of the `relab_import.Relab` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `relab_import.Relab`",
@@ -155,14 +155,14 @@ pub mod relab_gorums {
         note = "add one with `with_spec`: `RelabConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait RelabQuorumSpec: Send + Sync + 'static {
-        /// Decides [`RelabConfiguration::get`].
+        /// Computes the result of [`RelabConfiguration::get`].
         fn get_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
     }
 
-    /// The service `relab_import.Relab` on a configuration of nodes.
+    /// A client that calls the `relab_import.Relab` service on a set of nodes.
     pub struct RelabConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for RelabConfiguration<Q> {
@@ -178,39 +178,39 @@ pub mod relab_gorums {
     }
 
     impl RelabConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> RelabConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`RelabQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`RelabQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> RelabConfiguration<S> {
             RelabConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -218,12 +218,12 @@ pub mod relab_gorums {
             self.0.node(id).map(RelabNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = RelabNode> + '_ {
             self.0.nodes().map(RelabNode)
         }
 
-        /// Calls `relab_import.Relab/Get` on every node; [`RelabQuorumSpec::get_qf`] decides.
+        /// Calls `relab_import.Relab/Get` on every node; [`RelabQuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
             request: super::Request,
@@ -235,32 +235,32 @@ pub mod relab_gorums {
         }
     }
 
-    /// The service `relab_import.Relab` on one node.
+    /// A client that calls the `relab_import.Relab` service on one node.
     #[derive(Clone, Debug)]
     pub struct RelabNode(gorums_runtime::codegen::NodeCaller);
 
     impl RelabNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::relab_client::RelabClient<gorums_runtime::NodeChannel> {
@@ -268,9 +268,9 @@ pub mod relab_gorums {
         }
     }
 
-    /// What a replica of the service `relab_import.Relab` does with each call.
+    /// The request handlers of a `relab_import.Relab` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait RelabReplica: Send + Sync + 'static {
         /// Handles `relab_import.Relab/Get`.
         fn get(
@@ -282,7 +282,7 @@ pub mod relab_gorums {
         > + Send;
     }
 
-    /// The service `relab_import.Relab` as a type.
+    /// The marker type of the `relab_import.Relab` service.
     #[derive(Clone, Copy, Debug)]
     pub struct RelabService;
 
@@ -296,10 +296,10 @@ pub mod relab_gorums {
         }
     }
 
-    /// A [`RelabReplica`] as a service of a server.
+    /// Wraps a [`RelabReplica`] so that it can be added to a server.
     pub type RelabReplicaServer = gorums_runtime::server::ReplicaServer<RelabService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `relab_import.Relab/Get`
         #[derive(Clone, Copy, Debug)]

@@ -9,13 +9,13 @@ pub struct Request {
     pub value: ::core::option::Option<::shared_messages::Value>,
 }
 
-/// Quorum calls and node calls of the service `imports.Imports`.
+/// Quorum calls and single-node calls for the `imports.Imports` service.
 pub mod imports_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `imports.Imports`.
+    /// The quorum functions of the `imports.Imports` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `imports.Imports`",
@@ -23,26 +23,26 @@ pub mod imports_gorums {
         note = "add one with `with_spec`: `ImportsConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait ImportsQuorumSpec: Send + Sync + 'static {
-        /// Decides [`ImportsConfiguration::get`].
+        /// Computes the result of [`ImportsConfiguration::get`].
         fn get_qf(
             &self,
             replies: &mut gorums_runtime::Replies<::shared_messages::Value>,
         ) -> Option<::shared_messages::Value>;
 
-        /// Decides [`ImportsConfiguration::get_version`].
+        /// Computes the result of [`ImportsConfiguration::get_version`].
         fn get_version_qf(
             &self,
             replies: &mut gorums_runtime::Replies<::shared_messages::value::Version>,
         ) -> Option<::shared_messages::Summary>;
 
-        /// Decides [`ImportsConfiguration::count`].
+        /// Computes the result of [`ImportsConfiguration::count`].
         fn count_qf(
             &self,
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<::shared_messages::value::Version>,
         ) -> Option<::shared_messages::Summary>;
 
-        /// Decides [`ImportsConfiguration::name`].
+        /// Computes the result of [`ImportsConfiguration::name`].
         fn name_qf(
             &self,
             replies: &mut gorums_runtime::Replies<
@@ -51,7 +51,7 @@ pub mod imports_gorums {
         ) -> Option<i64>;
     }
 
-    /// The service `imports.Imports` on a configuration of nodes.
+    /// A client that calls the `imports.Imports` service on a set of nodes.
     pub struct ImportsConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for ImportsConfiguration<Q> {
@@ -67,39 +67,39 @@ pub mod imports_gorums {
     }
 
     impl ImportsConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> ImportsConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`ImportsQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`ImportsQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> ImportsConfiguration<S> {
             ImportsConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -107,12 +107,12 @@ pub mod imports_gorums {
             self.0.node(id).map(ImportsNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = ImportsNode> + '_ {
             self.0.nodes().map(ImportsNode)
         }
 
-        /// Calls `imports.Imports/Get` on every node; [`ImportsQuorumSpec::get_qf`] decides.
+        /// Calls `imports.Imports/Get` on every node; [`ImportsQuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
             request: super::Request,
@@ -123,7 +123,7 @@ pub mod imports_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `imports.Imports/GetVersion` on every node; [`ImportsQuorumSpec::get_version_qf`] decides.
+        /// Calls `imports.Imports/GetVersion` on every node; [`ImportsQuorumSpec::get_version_qf`] computes the result.
         pub fn get_version(
             &self,
             request: ::shared_messages::Value,
@@ -134,7 +134,7 @@ pub mod imports_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `imports.Imports/Count` on every node; [`ImportsQuorumSpec::count_qf`] decides.
+        /// Calls `imports.Imports/Count` on every node; [`ImportsQuorumSpec::count_qf`] computes the result.
         pub fn count(
             &self,
             request: super::Request,
@@ -145,7 +145,7 @@ pub mod imports_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `imports.Imports/Name` on every node; [`ImportsQuorumSpec::name_qf`] decides.
+        /// Calls `imports.Imports/Name` on every node; [`ImportsQuorumSpec::name_qf`] computes the result.
         pub fn name(
             &self,
             request: super::Request,
@@ -157,35 +157,35 @@ pub mod imports_gorums {
         }
     }
 
-    /// The service `imports.Imports` on one node.
+    /// A client that calls the `imports.Imports` service on one node.
     #[derive(Clone, Debug)]
     pub struct ImportsNode(gorums_runtime::codegen::NodeCaller);
 
     impl ImportsNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// What a replica of the service `imports.Imports` does with each call.
+    /// The request handlers of a `imports.Imports` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait ImportsReplica: Send + Sync + 'static {
         /// Handles `imports.Imports/Get`.
         fn get(
@@ -233,7 +233,7 @@ pub mod imports_gorums {
         > + Send;
     }
 
-    /// The service `imports.Imports` as a type.
+    /// The marker type of the `imports.Imports` service.
     #[derive(Clone, Copy, Debug)]
     pub struct ImportsService;
 
@@ -251,12 +251,12 @@ pub mod imports_gorums {
         }
     }
 
-    /// A [`ImportsReplica`] as a service of a server.
+    /// Wraps a [`ImportsReplica`] so that it can be added to a server.
     pub type ImportsReplicaServer = gorums_runtime::server::ReplicaServer<
         ImportsService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `imports.Imports/Get`
         #[derive(Clone, Copy, Debug)]

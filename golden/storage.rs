@@ -48,15 +48,15 @@ pub struct WriteResponse {
     pub new: bool,
 }
 
-/// Quorum calls and node calls of the service `storage.Storage`.
+/// Quorum calls and single-node calls for the `storage.Storage` service.
 ///
 /// Stores values by key.
 pub mod storage_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `storage.Storage`.
+    /// The quorum functions of the `storage.Storage` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `storage.Storage`",
@@ -64,13 +64,13 @@ pub mod storage_gorums {
         note = "add one with `with_spec`: `StorageConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait StorageQuorumSpec: Send + Sync + 'static {
-        /// Decides [`StorageConfiguration::read_qc`].
+        /// Computes the result of [`StorageConfiguration::read_qc`].
         fn read_qc_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::ReadResponse>,
         ) -> Option<super::ReadResponse>;
 
-        /// Decides [`StorageConfiguration::write_qc`].
+        /// Computes the result of [`StorageConfiguration::write_qc`].
         fn write_qc_qf(
             &self,
             request: &super::WriteRequest,
@@ -78,7 +78,7 @@ pub mod storage_gorums {
         ) -> Option<super::WriteResponse>;
     }
 
-    /// The service `storage.Storage` on a configuration of nodes.
+    /// A client that calls the `storage.Storage` service on a set of nodes.
     pub struct StorageConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for StorageConfiguration<Q> {
@@ -94,39 +94,39 @@ pub mod storage_gorums {
     }
 
     impl StorageConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> StorageConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`StorageQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`StorageQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> StorageConfiguration<S> {
             StorageConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -134,7 +134,7 @@ pub mod storage_gorums {
             self.0.node(id).map(StorageNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = StorageNode> + '_ {
             self.0.nodes().map(StorageNode)
         }
@@ -162,27 +162,27 @@ pub mod storage_gorums {
         }
     }
 
-    /// The service `storage.Storage` on one node.
+    /// A client that calls the `storage.Storage` service on one node.
     #[derive(Clone, Debug)]
     pub struct StorageNode(gorums_runtime::codegen::NodeCaller);
 
     impl StorageNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
@@ -204,9 +204,9 @@ pub mod storage_gorums {
         }
     }
 
-    /// What a replica of the service `storage.Storage` does with each call.
+    /// The request handlers of a `storage.Storage` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait StorageReplica: Send + Sync + 'static {
         /// Reads from one node.
         fn read_rpc(
@@ -245,7 +245,7 @@ pub mod storage_gorums {
         > + Send;
     }
 
-    /// The service `storage.Storage` as a type.
+    /// The marker type of the `storage.Storage` service.
     #[derive(Clone, Copy, Debug)]
     pub struct StorageService;
 
@@ -263,12 +263,12 @@ pub mod storage_gorums {
         }
     }
 
-    /// A [`StorageReplica`] as a service of a server.
+    /// Wraps a [`StorageReplica`] so that it can be added to a server.
     pub type StorageReplicaServer = gorums_runtime::server::ReplicaServer<
         StorageService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `storage.Storage/ReadRPC`
         #[derive(Clone, Copy, Debug)]

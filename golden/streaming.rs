@@ -645,13 +645,13 @@ pub mod transfer_server {
     }
 }
 
-/// Quorum calls and node calls of the service `streaming.Transfer`.
+/// Quorum calls and single-node calls for the `streaming.Transfer` service.
 pub mod transfer_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `streaming.Transfer`.
+    /// The quorum functions of the `streaming.Transfer` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `streaming.Transfer`",
@@ -659,14 +659,14 @@ pub mod transfer_gorums {
         note = "add one with `with_spec`: `TransferConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait TransferQuorumSpec: Send + Sync + 'static {
-        /// Decides [`TransferConfiguration::confirm`].
+        /// Computes the result of [`TransferConfiguration::confirm`].
         fn confirm_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Receipt>,
         ) -> Option<super::Receipt>;
     }
 
-    /// The service `streaming.Transfer` on a configuration of nodes.
+    /// A client that calls the `streaming.Transfer` service on a set of nodes.
     pub struct TransferConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for TransferConfiguration<Q> {
@@ -682,39 +682,39 @@ pub mod transfer_gorums {
     }
 
     impl TransferConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> TransferConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`TransferQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`TransferQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> TransferConfiguration<S> {
             TransferConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -722,12 +722,12 @@ pub mod transfer_gorums {
             self.0.node(id).map(TransferNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = TransferNode> + '_ {
             self.0.nodes().map(TransferNode)
         }
 
-        /// Calls `streaming.Transfer/Confirm` on every node; [`TransferQuorumSpec::confirm_qf`] decides.
+        /// Calls `streaming.Transfer/Confirm` on every node; [`TransferQuorumSpec::confirm_qf`] computes the result.
         pub fn confirm(
             &self,
             request: super::Receipt,
@@ -739,32 +739,32 @@ pub mod transfer_gorums {
         }
     }
 
-    /// The service `streaming.Transfer` on one node.
+    /// A client that calls the `streaming.Transfer` service on one node.
     #[derive(Clone, Debug)]
     pub struct TransferNode(gorums_runtime::codegen::NodeCaller);
 
     impl TransferNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::transfer_client::TransferClient<gorums_runtime::NodeChannel> {
@@ -790,9 +790,9 @@ pub mod transfer_gorums {
         }
     }
 
-    /// What a replica of the service `streaming.Transfer` does with each call.
+    /// The request handlers of a `streaming.Transfer` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait TransferReplica: Send + Sync + 'static {
         /// Handles `streaming.Transfer/Send`.
         fn send(
@@ -814,7 +814,7 @@ pub mod transfer_gorums {
 
         /// Handles `streaming.Transfer/Download`.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn download(
             &self,
             ctx: &gorums_runtime::Context,
@@ -826,7 +826,7 @@ pub mod transfer_gorums {
 
         /// Handles `streaming.Transfer/Exchange`.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn exchange(
             &self,
             ctx: &gorums_runtime::Context,
@@ -846,7 +846,7 @@ pub mod transfer_gorums {
         > + Send;
     }
 
-    /// The service `streaming.Transfer` as a type.
+    /// The marker type of the `streaming.Transfer` service.
     #[derive(Clone, Copy, Debug)]
     pub struct TransferService;
 
@@ -865,12 +865,12 @@ pub mod transfer_gorums {
         }
     }
 
-    /// A [`TransferReplica`] as a service of a server.
+    /// Wraps a [`TransferReplica`] so that it can be added to a server.
     pub type TransferReplicaServer = gorums_runtime::server::ReplicaServer<
         TransferService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `streaming.Transfer/Send`
         #[derive(Clone, Copy, Debug)]

@@ -326,35 +326,35 @@ pub mod body_server {
     }
 }
 
-/// Quorum calls and node calls of the service `tonic_names.Body`.
+/// Quorum calls and single-node calls for the `tonic_names.Body` service.
 pub mod body_gorums {
     #![allow(dead_code)]
 
-    /// The service `tonic_names.Body` on a configuration of nodes.
+    /// A client that calls the `tonic_names.Body` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct BodyConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl BodyConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -362,38 +362,38 @@ pub mod body_gorums {
             self.0.node(id).map(BodyNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = BodyNode> + '_ {
             self.0.nodes().map(BodyNode)
         }
     }
 
-    /// The service `tonic_names.Body` on one node.
+    /// A client that calls the `tonic_names.Body` service on one node.
     #[derive(Clone, Debug)]
     pub struct BodyNode(gorums_runtime::codegen::NodeCaller);
 
     impl BodyNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::body_client::BodyClient<gorums_runtime::NodeChannel> {
@@ -406,9 +406,9 @@ pub mod body_gorums {
         }
     }
 
-    /// What a replica of the service `tonic_names.Body` does with each call.
+    /// The request handlers of a `tonic_names.Body` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait BodyReplica: Send + Sync + 'static {
         /// Handles `tonic_names.Body/A`.
         fn a(
@@ -420,7 +420,7 @@ pub mod body_gorums {
         > + Send;
     }
 
-    /// The service `tonic_names.Body` as a type.
+    /// The marker type of the `tonic_names.Body` service.
     #[derive(Clone, Copy, Debug)]
     pub struct BodyService;
 
@@ -434,10 +434,10 @@ pub mod body_gorums {
         }
     }
 
-    /// A [`BodyReplica`] as a service of a server.
+    /// Wraps a [`BodyReplica`] so that it can be added to a server.
     pub type BodyReplicaServer = gorums_runtime::server::ReplicaServer<BodyService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `tonic_names.Body/A`
         #[derive(Clone, Copy, Debug)]
@@ -779,35 +779,35 @@ pub mod context_server {
     }
 }
 
-/// Quorum calls and node calls of the service `tonic_names.context`.
+/// Quorum calls and single-node calls for the `tonic_names.context` service.
 pub mod context_gorums {
     #![allow(dead_code)]
 
-    /// The service `tonic_names.context` on a configuration of nodes.
+    /// A client that calls the `tonic_names.context` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct ContextConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl ContextConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -815,38 +815,38 @@ pub mod context_gorums {
             self.0.node(id).map(ContextNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = ContextNode> + '_ {
             self.0.nodes().map(ContextNode)
         }
     }
 
-    /// The service `tonic_names.context` on one node.
+    /// A client that calls the `tonic_names.context` service on one node.
     #[derive(Clone, Debug)]
     pub struct ContextNode(gorums_runtime::codegen::NodeCaller);
 
     impl ContextNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::context_client::ContextClient<gorums_runtime::NodeChannel> {
@@ -854,13 +854,13 @@ pub mod context_gorums {
         }
     }
 
-    /// What a replica of the service `tonic_names.context` does with each call.
+    /// The request handlers of a `tonic_names.context` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait ContextReplica: Send + Sync + 'static {
         /// Handles `tonic_names.context/A`.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn a(
             &self,
             ctx: &gorums_runtime::Context,
@@ -871,7 +871,7 @@ pub mod context_gorums {
         > + Send;
     }
 
-    /// The service `tonic_names.context` as a type.
+    /// The marker type of the `tonic_names.context` service.
     #[derive(Clone, Copy, Debug)]
     pub struct ContextService;
 
@@ -885,12 +885,12 @@ pub mod context_gorums {
         }
     }
 
-    /// A [`ContextReplica`] as a service of a server.
+    /// Wraps a [`ContextReplica`] so that it can be added to a server.
     pub type ContextReplicaServer = gorums_runtime::server::ReplicaServer<
         ContextService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `tonic_names.context/A`
         #[derive(Clone, Copy, Debug)]
@@ -1292,13 +1292,13 @@ pub mod t_server {
     }
 }
 
-/// Quorum calls and node calls of the service `tonic_names.T`.
+/// Quorum calls and single-node calls for the `tonic_names.T` service.
 pub mod t_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `tonic_names.T`.
+    /// The quorum functions of the `tonic_names.T` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `tonic_names.T`",
@@ -1306,20 +1306,20 @@ pub mod t_gorums {
         note = "add one with `with_spec`: `TConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait TQuorumSpec: Send + Sync + 'static {
-        /// Decides [`TConfiguration::a`].
+        /// Computes the result of [`TConfiguration::a`].
         fn a_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::M>,
         ) -> Option<super::M>;
 
-        /// Decides [`TConfiguration::_1`].
+        /// Computes the result of [`TConfiguration::_1`].
         fn _1_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::M>,
         ) -> Option<super::M>;
     }
 
-    /// The service `tonic_names.T` on a configuration of nodes.
+    /// A client that calls the `tonic_names.T` service on a set of nodes.
     pub struct TConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for TConfiguration<Q> {
@@ -1335,39 +1335,39 @@ pub mod t_gorums {
     }
 
     impl TConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> TConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`TQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`TQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> TConfiguration<S> {
             TConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -1375,12 +1375,12 @@ pub mod t_gorums {
             self.0.node(id).map(TNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = TNode> + '_ {
             self.0.nodes().map(TNode)
         }
 
-        /// Calls `tonic_names.T/A` on every node; [`TQuorumSpec::a_qf`] decides.
+        /// Calls `tonic_names.T/A` on every node; [`TQuorumSpec::a_qf`] computes the result.
         pub fn a(&self, request: super::M) -> gorums_runtime::QuorumCall<methods::A, Q>
         where
             Q: TQuorumSpec,
@@ -1388,7 +1388,7 @@ pub mod t_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `tonic_names.T/_1` on every node; [`TQuorumSpec::_1_qf`] decides.
+        /// Calls `tonic_names.T/_1` on every node; [`TQuorumSpec::_1_qf`] computes the result.
         pub fn _1(&self, request: super::M) -> gorums_runtime::QuorumCall<methods::_1, Q>
         where
             Q: TQuorumSpec,
@@ -1397,40 +1397,40 @@ pub mod t_gorums {
         }
     }
 
-    /// The service `tonic_names.T` on one node.
+    /// A client that calls the `tonic_names.T` service on one node.
     #[derive(Clone, Debug)]
     pub struct TNode(gorums_runtime::codegen::NodeCaller);
 
     impl TNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(&self) -> super::t_client::TClient<gorums_runtime::NodeChannel> {
             super::t_client::TClient::new(self.0.as_node().channel())
         }
     }
 
-    /// What a replica of the service `tonic_names.T` does with each call.
+    /// The request handlers of a `tonic_names.T` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait TReplica: Send + Sync + 'static {
         /// Handles `tonic_names.T/A`.
         fn a(
@@ -1451,7 +1451,7 @@ pub mod t_gorums {
         > + Send;
     }
 
-    /// The service `tonic_names.T` as a type.
+    /// The marker type of the `tonic_names.T` service.
     #[derive(Clone, Copy, Debug)]
     pub struct TService;
 
@@ -1465,10 +1465,10 @@ pub mod t_gorums {
         }
     }
 
-    /// A [`TReplica`] as a service of a server.
+    /// Wraps a [`TReplica`] so that it can be added to a server.
     pub type TReplicaServer = gorums_runtime::server::ReplicaServer<TService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `tonic_names.T/A`
         #[derive(Clone, Copy, Debug)]
@@ -1836,35 +1836,35 @@ pub mod b_server {
     }
 }
 
-/// Quorum calls and node calls of the service `tonic_names.B`.
+/// Quorum calls and single-node calls for the `tonic_names.B` service.
 pub mod b_gorums {
     #![allow(dead_code)]
 
-    /// The service `tonic_names.B` on a configuration of nodes.
+    /// A client that calls the `tonic_names.B` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct BConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl BConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -1872,50 +1872,50 @@ pub mod b_gorums {
             self.0.node(id).map(BNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = BNode> + '_ {
             self.0.nodes().map(BNode)
         }
     }
 
-    /// The service `tonic_names.B` on one node.
+    /// A client that calls the `tonic_names.B` service on one node.
     #[derive(Clone, Debug)]
     pub struct BNode(gorums_runtime::codegen::NodeCaller);
 
     impl BNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(&self) -> super::b_client::BClient<gorums_runtime::NodeChannel> {
             super::b_client::BClient::new(self.0.as_node().channel())
         }
     }
 
-    /// What a replica of the service `tonic_names.B` does with each call.
+    /// The request handlers of a `tonic_names.B` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait BReplica: Send + Sync + 'static {
         /// Handles `tonic_names.B/A`.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn a(
             &self,
             ctx: &gorums_runtime::Context,
@@ -1926,7 +1926,7 @@ pub mod b_gorums {
         > + Send;
     }
 
-    /// The service `tonic_names.B` as a type.
+    /// The marker type of the `tonic_names.B` service.
     #[derive(Clone, Copy, Debug)]
     pub struct BService;
 
@@ -1940,10 +1940,10 @@ pub mod b_gorums {
         }
     }
 
-    /// A [`BReplica`] as a service of a server.
+    /// Wraps a [`BReplica`] so that it can be added to a server.
     pub type BReplicaServer = gorums_runtime::server::ReplicaServer<BService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `tonic_names.B/A`
         #[derive(Clone, Copy, Debug)]
@@ -2278,35 +2278,35 @@ pub mod self_server {
     }
 }
 
-/// Quorum calls and node calls of the service `tonic_names.Self`.
+/// Quorum calls and single-node calls for the `tonic_names.Self` service.
 pub mod self_gorums {
     #![allow(dead_code)]
 
-    /// The service `tonic_names.Self` on a configuration of nodes.
+    /// A client that calls the `tonic_names.Self` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct SelfConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl SelfConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -2314,38 +2314,38 @@ pub mod self_gorums {
             self.0.node(id).map(SelfNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = SelfNode> + '_ {
             self.0.nodes().map(SelfNode)
         }
     }
 
-    /// The service `tonic_names.Self` on one node.
+    /// A client that calls the `tonic_names.Self` service on one node.
     #[derive(Clone, Debug)]
     pub struct SelfNode(gorums_runtime::codegen::NodeCaller);
 
     impl SelfNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::self_client::SelfClient<gorums_runtime::NodeChannel> {
@@ -2358,9 +2358,9 @@ pub mod self_gorums {
         }
     }
 
-    /// What a replica of the service `tonic_names.Self` does with each call.
+    /// The request handlers of a `tonic_names.Self` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait SelfReplica: Send + Sync + 'static {
         /// Handles `tonic_names.Self/A`.
         fn a(
@@ -2372,7 +2372,7 @@ pub mod self_gorums {
         > + Send;
     }
 
-    /// The service `tonic_names.Self` as a type.
+    /// The marker type of the `tonic_names.Self` service.
     #[derive(Clone, Copy, Debug)]
     pub struct SelfService;
 
@@ -2386,10 +2386,10 @@ pub mod self_gorums {
         }
     }
 
-    /// A [`SelfReplica`] as a service of a server.
+    /// Wraps a [`SelfReplica`] so that it can be added to a server.
     pub type SelfReplicaServer = gorums_runtime::server::ReplicaServer<SelfService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `tonic_names.Self/A`
         #[derive(Clone, Copy, Debug)]
@@ -2416,7 +2416,7 @@ pub mod read_svc_client {
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
 
-    /// tonic calls something `ReadSvc` in the code of its method `Read`.
+    /// tonic declares a type `ReadSvc` for the method `Read`.
     #[derive(Debug, Clone)]
     pub struct ReadSvcClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -2548,7 +2548,7 @@ pub mod read_svc_server {
         ) -> std::result::Result<tonic::Response<super::M>, tonic::Status>;
     }
 
-    /// tonic calls something `ReadSvc` in the code of its method `Read`.
+    /// tonic declares a type `ReadSvc` for the method `Read`.
     #[derive(Debug)]
     pub struct ReadSvcServer<T> {
         inner: Arc<T>,
@@ -2723,37 +2723,37 @@ pub mod read_svc_server {
     }
 }
 
-/// Quorum calls and node calls of the service `tonic_names.ReadSvc`.
+/// Quorum calls and single-node calls for the `tonic_names.ReadSvc` service.
 ///
-/// tonic calls something `ReadSvc` in the code of its method `Read`.
+/// tonic declares a type `ReadSvc` for the method `Read`.
 pub mod read_svc_gorums {
     #![allow(dead_code)]
 
-    /// The service `tonic_names.ReadSvc` on a configuration of nodes.
+    /// A client that calls the `tonic_names.ReadSvc` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct ReadSvcConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl ReadSvcConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -2761,38 +2761,38 @@ pub mod read_svc_gorums {
             self.0.node(id).map(ReadSvcNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = ReadSvcNode> + '_ {
             self.0.nodes().map(ReadSvcNode)
         }
     }
 
-    /// The service `tonic_names.ReadSvc` on one node.
+    /// A client that calls the `tonic_names.ReadSvc` service on one node.
     #[derive(Clone, Debug)]
     pub struct ReadSvcNode(gorums_runtime::codegen::NodeCaller);
 
     impl ReadSvcNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::read_svc_client::ReadSvcClient<gorums_runtime::NodeChannel> {
@@ -2810,9 +2810,9 @@ pub mod read_svc_gorums {
         }
     }
 
-    /// What a replica of the service `tonic_names.ReadSvc` does with each call.
+    /// The request handlers of a `tonic_names.ReadSvc` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait ReadSvcReplica: Send + Sync + 'static {
         /// Handles `tonic_names.ReadSvc/Read`.
         fn read(
@@ -2824,7 +2824,7 @@ pub mod read_svc_gorums {
         > + Send;
     }
 
-    /// The service `tonic_names.ReadSvc` as a type.
+    /// The marker type of the `tonic_names.ReadSvc` service.
     #[derive(Clone, Copy, Debug)]
     pub struct ReadSvcService;
 
@@ -2838,12 +2838,12 @@ pub mod read_svc_gorums {
         }
     }
 
-    /// A [`ReadSvcReplica`] as a service of a server.
+    /// Wraps a [`ReadSvcReplica`] so that it can be added to a server.
     pub type ReadSvcReplicaServer = gorums_runtime::server::ReplicaServer<
         ReadSvcService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `tonic_names.ReadSvc/Read`
         #[derive(Clone, Copy, Debug)]

@@ -18,13 +18,13 @@ pub struct Index {
     pub value: u64,
 }
 
-/// Quorum calls and node calls of the service `two_services.Log`.
+/// Quorum calls and single-node calls for the `two_services.Log` service.
 pub mod log_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `two_services.Log`.
+    /// The quorum functions of the `two_services.Log` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `two_services.Log`",
@@ -32,20 +32,20 @@ pub mod log_gorums {
         note = "add one with `with_spec`: `LogConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait LogQuorumSpec: Send + Sync + 'static {
-        /// Decides [`LogConfiguration::append`].
+        /// Computes the result of [`LogConfiguration::append`].
         fn append_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Index>,
         ) -> Option<super::Index>;
 
-        /// Decides [`LogConfiguration::last`].
+        /// Computes the result of [`LogConfiguration::last`].
         fn last_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Index>,
         ) -> Option<super::Index>;
     }
 
-    /// The service `two_services.Log` on a configuration of nodes.
+    /// A client that calls the `two_services.Log` service on a set of nodes.
     pub struct LogConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for LogConfiguration<Q> {
@@ -61,39 +61,39 @@ pub mod log_gorums {
     }
 
     impl LogConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> LogConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`LogQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`LogQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> LogConfiguration<S> {
             LogConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -101,12 +101,12 @@ pub mod log_gorums {
             self.0.node(id).map(LogNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = LogNode> + '_ {
             self.0.nodes().map(LogNode)
         }
 
-        /// Calls `two_services.Log/Append` on every node; [`LogQuorumSpec::append_qf`] decides.
+        /// Calls `two_services.Log/Append` on every node; [`LogQuorumSpec::append_qf`] computes the result.
         pub fn append(
             &self,
             request: super::Entry,
@@ -117,7 +117,7 @@ pub mod log_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `two_services.Log/Last` on every node; [`LogQuorumSpec::last_qf`] decides.
+        /// Calls `two_services.Log/Last` on every node; [`LogQuorumSpec::last_qf`] computes the result.
         pub fn last(&self, request: ()) -> gorums_runtime::QuorumCall<methods::Last, Q>
         where
             Q: LogQuorumSpec,
@@ -126,27 +126,27 @@ pub mod log_gorums {
         }
     }
 
-    /// The service `two_services.Log` on one node.
+    /// A client that calls the `two_services.Log` service on one node.
     #[derive(Clone, Debug)]
     pub struct LogNode(gorums_runtime::codegen::NodeCaller);
 
     impl LogNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
@@ -157,9 +157,9 @@ pub mod log_gorums {
         }
     }
 
-    /// What a replica of the service `two_services.Log` does with each call.
+    /// The request handlers of a `two_services.Log` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait LogReplica: Send + Sync + 'static {
         /// Handles `two_services.Log/Append`.
         fn append(
@@ -189,7 +189,7 @@ pub mod log_gorums {
         > + Send;
     }
 
-    /// The service `two_services.Log` as a type.
+    /// The marker type of the `two_services.Log` service.
     #[derive(Clone, Copy, Debug)]
     pub struct LogService;
 
@@ -206,10 +206,10 @@ pub mod log_gorums {
         }
     }
 
-    /// A [`LogReplica`] as a service of a server.
+    /// Wraps a [`LogReplica`] so that it can be added to a server.
     pub type LogReplicaServer = gorums_runtime::server::ReplicaServer<LogService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `two_services.Log/Append`
         #[derive(Clone, Copy, Debug)]
@@ -261,13 +261,13 @@ pub mod log_gorums {
     }
 }
 
-/// Quorum calls and node calls of the service `two_services.Journal`.
+/// Quorum calls and single-node calls for the `two_services.Journal` service.
 pub mod journal_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `two_services.Journal`.
+    /// The quorum functions of the `two_services.Journal` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `two_services.Journal`",
@@ -275,11 +275,11 @@ pub mod journal_gorums {
         note = "add one with `with_spec`: `JournalConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait JournalQuorumSpec: Send + Sync + 'static {
-        /// Decides [`JournalConfiguration::clear`].
+        /// Computes the result of [`JournalConfiguration::clear`].
         fn clear_qf(&self, replies: &mut gorums_runtime::Replies<()>) -> Option<()>;
     }
 
-    /// The service `two_services.Journal` on a configuration of nodes.
+    /// A client that calls the `two_services.Journal` service on a set of nodes.
     pub struct JournalConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for JournalConfiguration<Q> {
@@ -295,39 +295,39 @@ pub mod journal_gorums {
     }
 
     impl JournalConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> JournalConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`JournalQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`JournalQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> JournalConfiguration<S> {
             JournalConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -335,12 +335,12 @@ pub mod journal_gorums {
             self.0.node(id).map(JournalNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = JournalNode> + '_ {
             self.0.nodes().map(JournalNode)
         }
 
-        /// Calls `two_services.Journal/Clear` on every node; [`JournalQuorumSpec::clear_qf`] decides.
+        /// Calls `two_services.Journal/Clear` on every node; [`JournalQuorumSpec::clear_qf`] computes the result.
         pub fn clear(&self, request: ()) -> gorums_runtime::QuorumCall<methods::Clear, Q>
         where
             Q: JournalQuorumSpec,
@@ -349,27 +349,27 @@ pub mod journal_gorums {
         }
     }
 
-    /// The service `two_services.Journal` on one node.
+    /// A client that calls the `two_services.Journal` service on one node.
     #[derive(Clone, Debug)]
     pub struct JournalNode(gorums_runtime::codegen::NodeCaller);
 
     impl JournalNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
@@ -388,9 +388,9 @@ pub mod journal_gorums {
         }
     }
 
-    /// What a replica of the service `two_services.Journal` does with each call.
+    /// The request handlers of a `two_services.Journal` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait JournalReplica: Send + Sync + 'static {
         /// Handles `two_services.Journal/Append`.
         fn append(
@@ -420,7 +420,7 @@ pub mod journal_gorums {
         > + Send;
     }
 
-    /// The service `two_services.Journal` as a type.
+    /// The marker type of the `two_services.Journal` service.
     #[derive(Clone, Copy, Debug)]
     pub struct JournalService;
 
@@ -437,12 +437,12 @@ pub mod journal_gorums {
         }
     }
 
-    /// A [`JournalReplica`] as a service of a server.
+    /// Wraps a [`JournalReplica`] so that it can be added to a server.
     pub type JournalReplicaServer = gorums_runtime::server::ReplicaServer<
         JournalService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `two_services.Journal/Append`
         #[derive(Clone, Copy, Debug)]
@@ -485,37 +485,37 @@ pub mod journal_gorums {
     }
 }
 
-/// Quorum calls and node calls of the service `two_services.Nothing`.
+/// Quorum calls and single-node calls for the `two_services.Nothing` service.
 ///
-/// A service of which nothing is asked yet.
+/// A service without methods.
 pub mod nothing_gorums {
     #![allow(dead_code)]
 
-    /// The service `two_services.Nothing` on a configuration of nodes.
+    /// A client that calls the `two_services.Nothing` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct NothingConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl NothingConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -523,43 +523,43 @@ pub mod nothing_gorums {
             self.0.node(id).map(NothingNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = NothingNode> + '_ {
             self.0.nodes().map(NothingNode)
         }
     }
 
-    /// The service `two_services.Nothing` on one node.
+    /// A client that calls the `two_services.Nothing` service on one node.
     #[derive(Clone, Debug)]
     pub struct NothingNode(gorums_runtime::codegen::NodeCaller);
 
     impl NothingNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
     }
 
-    /// What a replica of the service `two_services.Nothing` does with each call.
+    /// The request handlers of a `two_services.Nothing` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait NothingReplica: Send + Sync + 'static {}
-    /// The service `two_services.Nothing` as a type.
+    /// The marker type of the `two_services.Nothing` service.
     #[derive(Clone, Copy, Debug)]
     pub struct NothingService;
 
@@ -571,7 +571,7 @@ pub mod nothing_gorums {
         fn add_handlers(_: &mut gorums_runtime::codegen::Handlers<T>) {}
     }
 
-    /// A [`NothingReplica`] as a service of a server.
+    /// Wraps a [`NothingReplica`] so that it can be added to a server.
     pub type NothingReplicaServer = gorums_runtime::server::ReplicaServer<
         NothingService,
     >;

@@ -1,4 +1,4 @@
-//! Sets up and runs a compilation.
+//! Configures and runs code generation.
 
 use std::collections::BTreeSet;
 use std::env;
@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::output;
 use crate::source::{self, Compiler, Descriptors, PROTOC_INCLUDE};
 
-/// Sets up a compilation of .proto files.
+/// A builder that configures code generation.
 ///
 /// ```no_run
 /// use gorums_build::Parameters;
@@ -46,14 +46,14 @@ impl Default for Builder {
 }
 
 impl Builder {
-    /// Sets the parameters of the generator, which are those of the protoc plugin.
+    /// Sets the generator's parameters. They are the same as the protoc plugin's.
     pub fn parameters(mut self, parameters: Parameters) -> Self {
         self.parameters = parameters;
         self
     }
 
-    /// Writes to this directory instead of `OUT_DIR`. It is created if necessary. Code that is checked in, such as a crate of
-    /// [`gen_crate`](Parameters::gen_crate), needs a directory of its own.
+    /// Writes to `directory` instead of `OUT_DIR`, creating it if necessary. Use this for checked-in code, such as the
+    /// output of [`gen_crate`](Parameters::gen_crate).
     pub fn out_dir(mut self, directory: impl Into<PathBuf>) -> Self {
         self.out_dir = Some(directory.into());
         self
@@ -66,35 +66,35 @@ impl Builder {
         self
     }
 
-    /// Also writes the descriptors of the .proto files and their imports to this file. A relative path is below the
-    /// directory of the code. gRPC's reflection service takes such a file:
+    /// Also writes the descriptor set of the .proto files and their imports to `file`, relative to the output
+    /// directory. Pass it to gRPC reflection with
     /// `server.reflection(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))`.
     pub fn descriptor_set_out(mut self, file: impl Into<PathBuf>) -> Self {
         self.descriptor_set_out = Some(file.into());
         self
     }
 
-    /// Compiles .proto files with this compiler instead of the first one that is found.
+    /// Uses `compiler` instead of [searching for one](crate#choice-of-compiler).
     pub fn compiler(mut self, compiler: Compiler) -> Self {
         self.compiler = Some(compiler);
         self
     }
 
-    /// Sets whether cargo is told which files and variables the result depends on. The default is true.
+    /// Sets whether to print `cargo:rerun-if-changed` and `cargo:rerun-if-env-changed` lines. Defaults to `true`.
     pub fn emit_rerun_if_changed(mut self, emit: bool) -> Self {
         self.emit_rerun_if_changed = emit;
         self
     }
 
-    /// Compiles `protos` and what they import, looked up in the directories `includes`, and writes one file of
-    /// Rust code per proto package. A file whose content stays the same is not touched.
+    /// Compiles `protos` and their imports, and writes one Rust file per package. Imports are resolved against the
+    /// `includes` directories. Unchanged output files are not rewritten.
     ///
     /// With a [`descriptor_set`](Self::descriptor_set), all packages in it are generated, and cargo only watches
     /// `protos` and `includes`.
     ///
     /// # Errors
     ///
-    /// When a file cannot be read, compiled or written, or when the options in a file are wrong; see [`Error`].
+    /// Returns an error if a file cannot be read, compiled or written, or if an option or parameter is invalid.
     pub fn compile_protos(
         &self,
         protos: &[impl AsRef<Path>],
@@ -110,7 +110,7 @@ impl Builder {
             }
             (None, None) => env::var_os("OUT_DIR").ok_or(Error::NoOutDir)?.into(),
         };
-        // Printed first, so that cargo runs the script again after a file that does not compile is corrected.
+        // Print these first, so that cargo reruns the script once a compile error is fixed.
         let mut watched: BTreeSet<PathBuf> = protos
             .iter()
             .map(|proto| located(proto, &includes))
@@ -149,8 +149,8 @@ impl Builder {
     }
 }
 
-/// The path of a .proto file, which may be given as it is called below one of `includes`. Cargo takes a path without a file for
-/// one that has changed.
+/// Resolves `proto`, which may be relative to an include directory. Cargo would treat a path that does not exist as
+/// always changed.
 fn located(proto: &Path, includes: &[&Path]) -> PathBuf {
     match below(includes, proto) {
         Some(path) if !proto.exists() => path,
@@ -158,13 +158,13 @@ fn located(proto: &Path, includes: &[&Path]) -> PathBuf {
     }
 }
 
-/// The path of the file that has this name below one of `includes`.
+/// Finds `name` in the first include directory that contains it.
 fn below(includes: &[&Path], name: &Path) -> Option<PathBuf> {
     let mut candidates = includes.iter().map(|include| include.join(name));
     candidates.find(|path| path.exists())
 }
 
-/// The files of `descriptors` that are below one of `includes`, without those that a compiler has built in.
+/// Returns the paths of the compiled files, except for those built into the compiler.
 fn imports(descriptors: &Descriptors, includes: &[&Path]) -> BTreeSet<PathBuf> {
     let names = descriptors.names.iter();
     names
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn imports_are_watched_as_far_as_they_are_the_users_files() {
+    fn user_imports_are_watched_and_built_in_imports_are_not() {
         let folder = tempfile::tempdir().expect("a temporary directory");
         let [proto, types] = ["a.proto", "types.proto"].map(|name| folder.path().join(name));
         let imports_two = r#"import "types.proto"; import "gorums.proto";"#;

@@ -1,4 +1,4 @@
-//! The errors of a build script.
+//! The crate's error type.
 
 use std::fmt;
 use std::io;
@@ -6,30 +6,30 @@ use std::path::{Path, PathBuf};
 
 use protoc_gen_gorums_rs::Problems;
 
-/// Why no code was generated.
+/// An error that stopped code generation.
 ///
 /// `{:?}` prints the same as `{}`, so a `main` that returns the error prints a readable message.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The code does not run in a build script, and no directory was given.
+    /// `OUT_DIR` is not set, and [`Builder::out_dir`](crate::Builder::out_dir) was not called.
     #[error(
-        "OUT_DIR is not set; run this from a build.rs, or give a directory with Builder::out_dir"
+        "OUT_DIR is not set; run this from a build.rs, or set a directory with Builder::out_dir"
     )]
     NoOutDir,
     /// A crate would be written to `OUT_DIR`, where no other crate can depend on it.
     #[error(
-        "the crate `{name}` would be written to OUT_DIR, where no other crate can depend on it; give a directory with \
-         Builder::out_dir, or leave out the parameter gen_crate"
+        "the crate `{name}` would be written to OUT_DIR, where no other crate can depend on it; set a directory with \
+         Builder::out_dir, or remove the gen_crate parameter"
     )]
     CrateInOutDir {
         /// The name of the crate.
         name: String,
     },
-    /// Code would be inserted into a file of another plugin.
+    /// `insert_include` is set, but only protoc and buf support insertion points.
     #[error(
-        "only protoc and buf can insert code into {file}, which another plugin writes; leave out the parameter \
-         insert_include"
+        "only protoc and buf can insert code into {file}, which another plugin writes; remove the insert_include \
+         parameter"
     )]
     Insertion {
         /// The file of the other plugin.
@@ -40,15 +40,16 @@ pub enum Error {
     Io {
         /// The file or directory.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// The given protoc, or the one in `PROTOC`, cannot be run.
-    #[error("cannot run the protoc {}: {source}; correct its path, in the environment variable PROTOC or the build script", path.display())]
+    /// The configured protoc could not be started.
+    #[error("cannot run protoc at {}: {source}; check the path in the PROTOC environment variable or the build \
+             script", path.display())]
     Protoc {
-        /// Its path.
+        /// The path of protoc.
         path: PathBuf,
-        /// Why it cannot be run.
+        /// The underlying error.
         source: io::Error,
     },
     /// The .proto files do not compile.
@@ -59,36 +60,37 @@ pub enum Error {
         /// The output of the compiler.
         message: String,
     },
-    /// There is no protoc, which a file with an edition needs.
+    /// A file declares an edition, which requires protoc, but protoc was not found.
     #[error(
         "{file} declares an edition, which only protoc can compile; install protoc 27 or later (for edition 2024: 32 or \
-         later), and put it on the PATH or name it in the environment variable PROTOC"
+         later), and put it on the PATH or set the PROTOC environment variable"
     )]
     EditionNeedsProtoc {
         /// The .proto file.
         file: String,
     },
-    /// There is no protoc, and the feature `protox` is off.
+    /// protoc was not found, and the `protox` feature is disabled.
     #[error(
-        "there is no protoc; install it and put it on the PATH or name it in the environment variable PROTOC, or turn \
-         on the feature `protox` of gorums-build"
+        "protoc was not found; install it and put it on the PATH or set the PROTOC environment variable, or enable \
+         the `protox` feature of gorums-build"
     )]
     NoCompiler,
     /// A file is not a descriptor set.
-    #[error("{} is not a descriptor set: {source}; make one with protoc --include_imports --include_source_info --descriptor_set_out", path.display())]
+    #[error("{} is not a descriptor set: {source}; create one with protoc --include_imports --include_source_info \
+             --descriptor_set_out", path.display())]
     DescriptorSet {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The decoding error.
         source: prost::DecodeError,
     },
-    /// The .proto files have problems.
+    /// The generator rejected the .proto files or the parameters.
     #[error("{0}")]
     Problems(#[from] Problems),
 }
 
 impl Error {
-    /// Makes the error that concerns the file or directory.
+    /// Returns a function that adds `path` to an I/O error.
     pub(crate) fn io(path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_path_buf();
         move |source| Self::Io { path, source }

@@ -6,15 +6,15 @@
 //! }
 //! ```
 //!
-//! The crate then includes the code with `gorums_runtime::include_proto!("storage")`, where `storage` is the
-//! package that the .proto file names. The code is the same as `protoc --rust-gorums_out` gives. The crate depends on
-//! `gorums-runtime`, in which the code finds prost and tonic.
+//! Add `gorums-runtime` to your dependencies, and include the code with `gorums_runtime::include_proto!("storage")`,
+//! where `storage` is the proto package. The runtime re-exports prost and tonic, so you need not depend on them. The
+//! output is identical to that of `protoc --rust-gorums_out`.
 //!
-//! `import "gorums.proto";` works without the file being there: it is built in.
+//! `gorums.proto` is built in, so `import "gorums.proto";` needs no copy of the file.
 //!
-//! # Where descriptors come from
+//! # Choice of compiler
 //!
-//! The first of these that there is:
+//! The first available source of descriptors is used:
 //!
 //! 1. a descriptor set given with [`Builder::descriptor_set`],
 //! 2. the compiler given with [`Builder::compiler`],
@@ -23,12 +23,12 @@
 //! 5. [protox](https://docs.rs/protox), a compiler in pure Rust (the feature `protox`, on by default). It cannot
 //!    compile files with an `edition`.
 //!
-//! The environment variable `PROTOC_INCLUDE` names one more directory in which imports are looked up.
+//! The `PROTOC_INCLUDE` environment variable adds an include directory.
 //!
-//! # Code that is checked in
+//! # Checked-in code
 //!
-//! A program that is no build script can write code to check in ([`Builder::out_dir`]), also as a whole crate with a cargo
-//! feature for each package ([`Parameters::gen_crate`]).
+//! To generate code outside a build script, set [`Builder::out_dir`]. [`Parameters::gen_crate`] writes a complete crate
+//! with one cargo feature per package.
 
 mod builder;
 mod error;
@@ -44,12 +44,11 @@ pub use error::Error;
 pub use protoc_gen_gorums_rs::{ParameterErrors, Parameters};
 pub use source::Compiler;
 
-/// Compiles one .proto file, and what it imports, into `OUT_DIR`. The directory that the file is in is the include
-/// path.
+/// Compiles one .proto file and its imports into `OUT_DIR`. The file's directory is the include path.
 ///
 /// # Errors
 ///
-/// When the file cannot be read or compiled, or when its options are wrong; see [`Error`].
+/// Returns an error if the file cannot be read or compiled, or if its options are invalid.
 pub fn compile_protos(proto: impl AsRef<Path>) -> Result<(), Error> {
     let proto = proto.as_ref();
     let directory = match proto.parent() {
@@ -59,7 +58,7 @@ pub fn compile_protos(proto: impl AsRef<Path>) -> Result<(), Error> {
     configure().compile_protos(&[proto], &[directory])
 }
 
-/// A builder, to set things up in detail.
+/// Returns a [`Builder`] with the default settings.
 pub fn configure() -> Builder {
     Builder::default()
 }

@@ -1,4 +1,4 @@
-//! Writing what was generated.
+//! Writes generated files to disk.
 
 use std::fs;
 use std::path::Path;
@@ -27,7 +27,7 @@ fn create_directory(directory: &Path) -> Result<(), Error> {
     fs::create_dir_all(directory).map_err(Error::io(directory))
 }
 
-/// Writes a file. One that has its content already is not touched, so that nothing that depends on it is built again.
+/// Writes a file unless it is up to date, which avoids needless rebuilds.
 pub(crate) fn write_file(path: &Path, content: &[u8]) -> Result<(), Error> {
     if fs::read(path).is_ok_and(|there| there == content) {
         return Ok(());

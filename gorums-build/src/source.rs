@@ -1,4 +1,4 @@
-//! Where descriptors come from.
+//! Obtains descriptors from protoc, protox or a file.
 
 use std::env;
 use std::ffi::OsString;
@@ -15,15 +15,15 @@ use crate::error::Error;
 #[cfg(feature = "protox")]
 use crate::pure_rust::compile as pure_rust;
 
-/// The names under which .proto files import the method options: ours, and that of Gorums in Go.
+/// The import paths of the method options: ours, and the one used in Go.
 pub(crate) const GORUMS_PROTO_NAMES: [&str; 2] =
     ["gorums.proto", "github.com/relab/gorums/gorums.proto"];
 
-/// What to do about a protoc that was installed by halves.
-const NO_INCLUDE_FILES: &str = "this protoc lacks its include files: install them (Debian's package \
-                                libprotobuf-dev), or take it off the PATH to do without protoc";
+/// The remedy for a protoc that was installed without the well-known types.
+const NO_INCLUDE_FILES: &str = "protoc cannot find its include files; install them (libprotobuf-dev on Debian), or \
+                                remove protoc from the PATH to use the built-in compiler";
 
-/// Compiled .proto files: the ones asked for and all that they import.
+/// The compiled .proto files, including all imports.
 #[derive(Debug)]
 pub(crate) struct Descriptors {
     /// The `FileDescriptorSet`, encoded.
@@ -34,7 +34,7 @@ pub(crate) struct Descriptors {
     pub(crate) names: Vec<String>,
 }
 
-/// The descriptors in a file that protoc wrote.
+/// Reads a descriptor set from a file.
 pub(crate) fn from_file(path: &Path) -> Result<Descriptors, Error> {
     let set = fs::read(path).map_err(Error::io(path))?;
     decode(set).map_err(|source| Error::DescriptorSet {
@@ -43,21 +43,21 @@ pub(crate) fn from_file(path: &Path) -> Result<Descriptors, Error> {
     })
 }
 
-/// What compiles .proto files.
+/// A compiler for .proto files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Compiler {
     /// The protoc at this path.
     Protoc(PathBuf),
-    /// The compiler in pure Rust, which is built in. It cannot compile files with an edition.
+    /// The built-in, pure-Rust compiler. It does not support editions.
     #[cfg(feature = "protox")]
     Protox,
 }
 
-/// The variable that names one more directory in which imports are looked up. prost-build reads it, too.
+/// The environment variable that adds an include directory, as in prost-build.
 pub(crate) const PROTOC_INCLUDE: &str = "PROTOC_INCLUDE";
 
-/// The descriptors of .proto files, by the given compiler or the first one that there is.
+/// Compiles `protos` with `compiler`, or with the first compiler found.
 pub(crate) fn compile(
     compiler: Option<&Compiler>,
     protos: &[&Path],
@@ -83,11 +83,11 @@ pub(crate) fn compile(
     };
     decode(set).map_err(|error| Error::Compile {
         compiler: name,
-        message: format!("what it wrote is not a descriptor set: {error}"),
+        message: format!("the output is not a descriptor set: {error}"),
     })
 }
 
-/// The descriptor set that `protoc` writes. The inner error says that it cannot be run.
+/// Runs protoc and returns the encoded descriptor set. The inner error means that protoc could not be started.
 fn run_protoc(
     protoc: &Path,
     protos: &[&Path],
@@ -102,7 +102,7 @@ fn run_protoc(
         fs::write(&path, GORUMS_PROTO).map_err(Error::io(&path))?;
     }
     let set = directory.path().join("descriptor-set");
-    // The built-in file comes last, so that one of the user's own is preferred.
+    // The built-in gorums.proto comes last, so that the user's copy takes precedence.
     let include = |path: &Path| {
         let mut argument = OsString::from("--proto_path=");
         argument.push(path);

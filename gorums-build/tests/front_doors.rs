@@ -1,4 +1,4 @@
-//! A build script gives the code that the protoc plugin gives, whatever compiles the .proto files.
+//! Checks that build scripts generate the same code as the protoc plugin, with either compiler.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ fn builder(out: &Path) -> Builder {
         .emit_rerun_if_changed(false)
 }
 
-/// The parameters with which the golden file of a proto is generated: the proto says them in a line of its own.
+/// Reads the `// Parameters:` line of a golden proto.
 fn parameters(name: &str) -> Parameters {
     let proto = fs::read_to_string(golden().join(format!("{name}.proto"))).expect("a golden proto");
     let line = proto
@@ -42,7 +42,7 @@ fn compile(builder: Builder, name: &str) -> Result<(), Error> {
     builder.compile_protos(&[golden().join(format!("{name}.proto"))], &[golden()])
 }
 
-/// The names of the golden protos, without the one that another imports.
+/// Returns the names of the golden protos, except `imports_types`, which is only imported.
 fn protos() -> impl Iterator<Item = String> {
     let files = fs::read_dir(golden()).expect("the golden files");
     let files = files.map(|file| file.expect("an entry").path());
@@ -51,7 +51,7 @@ fn protos() -> impl Iterator<Item = String> {
     names.filter(|name| name != "imports_types")
 }
 
-/// Compares the code of a golden proto with what the plugin gives.
+/// Compares the generated code with the plugin's golden output.
 fn assert_golden(out: &Path, proto: &str) {
     let mut names: Vec<_> = fs::read_dir(out)
         .expect("the output directory")
@@ -83,18 +83,18 @@ fn assert_all_golden(compiler: &Compiler, protos: impl Iterator<Item = String>) 
 }
 
 #[test]
-fn without_protoc_the_code_is_that_of_the_plugin() {
+fn protox_output_matches_the_plugin() {
     let protos = protos().filter(|name| !EDITIONS.contains(&name.as_str()));
     assert_all_golden(&Compiler::Protox, protos);
 }
 
 #[test]
-fn with_protoc_the_code_is_that_of_the_plugin() {
+fn protoc_output_matches_the_plugin() {
     assert_all_golden(&protoc(), protos());
 }
 
 #[test]
-fn a_descriptor_set_gives_the_code_of_the_plugin() {
+fn descriptor_set_output_matches_the_plugin() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let set = out.path().join("set.bin");
     let gorums = tempfile::tempdir().expect("a temporary directory");
@@ -134,7 +134,7 @@ fn the_descriptor_set_can_be_written_beside_the_code() {
 }
 
 #[test]
-fn a_file_with_an_edition_needs_protoc_and_the_error_says_so() {
+fn editions_require_protoc() {
     for name in EDITIONS {
         let out = tempfile::tempdir().expect("a temporary directory");
         let error = compile(builder(out.path()).compiler(Compiler::Protox), name);
@@ -148,7 +148,7 @@ fn a_file_with_an_edition_needs_protoc_and_the_error_says_so() {
 }
 
 #[test]
-fn a_file_that_stays_the_same_is_not_written_again() {
+fn unchanged_files_are_not_rewritten() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let code = out.path().join("register.rs");
     compile(builder(out.path()), "register").expect("a good proto");
@@ -163,7 +163,7 @@ fn a_file_that_stays_the_same_is_not_written_again() {
 }
 
 #[test]
-fn parameters_are_those_of_the_plugin() {
+fn plugin_parameters_are_accepted() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let parameters = Parameters::parse("messages=false").expect("a valid parameter");
     compile(builder(out.path()).parameters(parameters), "register").expect("a good proto");
@@ -201,7 +201,7 @@ fn errors_name_the_file_the_compiler_or_the_rule() {
 }
 
 #[test]
-fn a_protoc_without_its_include_files_is_told_apart() {
+fn missing_protoc_includes_are_diagnosed() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let bare = directory.path().join("protoc");
     fs::copy(protoc_path(), &bare).expect("a copy");
@@ -212,7 +212,7 @@ fn a_protoc_without_its_include_files_is_told_apart() {
 }
 
 #[test]
-fn a_crate_is_written_to_a_directory_of_its_own() {
+fn gen_crate_requires_out_dir() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let parameters = Parameters::new().gen_crate("register-proto");
     let in_out_dir = gorums_build::configure()
@@ -245,8 +245,8 @@ fn insertions_into_files_of_other_plugins_are_refused() {
     assert_eq!(files.count(), 0, "nothing is written");
 }
 
-/// A folder with `main.proto`, which imports `imported.proto`; both are as some editors save them.
-fn saved_by_old_editors() -> tempfile::TempDir {
+/// Creates `main.proto` and its import `imported.proto`, each with a byte-order mark and a Latin-1 comment.
+fn latin_1_protos() -> tempfile::TempDir {
     let folder = tempfile::tempdir().expect("a temporary directory");
     let main = b"\xef\xbb\xbfsyntax = \"proto3\";\nimport \"imported.proto\";\npackage old;\n\
         // A caf\xe9.\nmessage Place { Drink drink = 1; }\n";
@@ -259,7 +259,7 @@ fn saved_by_old_editors() -> tempfile::TempDir {
 
 #[test]
 fn byte_order_marks_and_comments_in_latin_1_are_read() {
-    let protos = saved_by_old_editors();
+    let protos = latin_1_protos();
     for compiler in [Compiler::Protox, protoc()] {
         let out = tempfile::tempdir().expect("a temporary directory");
         builder(out.path())
@@ -276,7 +276,7 @@ fn byte_order_marks_and_comments_in_latin_1_are_read() {
 }
 
 #[test]
-fn letters_in_latin_1_outside_of_comments_are_errors_with_their_place() {
+fn latin_1_identifiers_are_reported_with_their_position() {
     let protos = tempfile::tempdir().expect("a temporary directory");
     let proto = b"syntax = \"proto3\";\n\nmessage Caf\xe9 {}\n";
     fs::write(protos.path().join("a.proto"), proto).expect("it is writable");
@@ -290,11 +290,11 @@ fn letters_in_latin_1_outside_of_comments_are_errors_with_their_place() {
 }
 
 #[test]
-fn imports_are_also_looked_up_where_protoc_include_says() {
-    const NAME: &str = "imports_are_also_looked_up_where_protoc_include_says";
-    // An environment belongs to a process: the test runs itself in another one.
+fn protoc_include_adds_an_include_directory() {
+    const NAME: &str = "protoc_include_adds_an_include_directory";
+    // The environment is process-wide, so the test reruns itself in a child process.
     if std::env::var_os("PROTOC_INCLUDE").is_none() {
-        let more = saved_by_old_editors();
+        let more = latin_1_protos();
         let test = std::env::current_exe().expect("this test");
         let mut test = Command::new(test);
         test.args(["--exact", NAME])

@@ -1,4 +1,4 @@
-//! The pipeline.
+//! Runs the generator's stages, from descriptors to output files.
 
 use prost_types::MethodDescriptorProto;
 
@@ -16,12 +16,12 @@ use crate::problems::Problems;
 
 /// Generates the code for `files_to_generate`: one file for each of their packages, sorted by name.
 ///
-/// `files` are the encoded `google.protobuf.FileDescriptorProto`s of these files and of all that they import, imports
-/// first. A package is generated with all its files among them.
+/// `files` holds the encoded `google.protobuf.FileDescriptorProto` of each file and its transitive imports, in
+/// dependency order. The output for a package covers all of its files in `files`.
 ///
 /// # Errors
 ///
-/// All that is wrong with the files and the parameters.
+/// Returns every problem found in the files and the parameters.
 pub fn generate<B: AsRef<[u8]>>(
     files: &[B],
     files_to_generate: &[String],
@@ -59,7 +59,7 @@ fn generate_sources(
         &mut problems,
         &mut of_messages,
     );
-    // Messages that come from elsewhere have their problems there.
+    // With `messages=false`, another plugin is responsible for the messages.
     if parameters.messages {
         problems.extend(of_messages);
     }
@@ -107,8 +107,8 @@ fn generate_sources(
     Ok(files)
 }
 
-/// The files around those of packages: what includes them, and what makes a crate of them. `written` has the packages with
-/// code, each with the name of its file.
+/// Generates the insertions, include file and `Cargo.toml` that the parameters request. `written` lists each generated
+/// package with its file name.
 fn around(
     written: &[(&Package<'_>, String)],
     sources: &Sources,
@@ -144,7 +144,7 @@ fn around(
     Ok(files)
 }
 
-/// A method for each custom return type of the service, so that prost-build resolves the type.
+/// Creates a synthetic method for each custom return type, so that prost-build resolves its Rust path.
 fn custom_return_types(service: &Service) -> impl Iterator<Item = MethodDescriptorProto> {
     let methods = service.methods.iter();
     let types = methods.filter_map(|method| method.custom_return_type.clone());
@@ -230,38 +230,38 @@ mod tests {
     }
 
     #[test]
-    fn files_that_would_have_one_name_are_told() {
+    fn file_name_conflicts_are_reported() {
         let files = [
             file("a.proto", "aB", &["M"]),
             file("b.proto", "a_b", &["M"]),
         ];
         assert_eq!(
             run(&files, &Parameters::new()).unwrap_err().to_string(),
-            "b.proto: package `a_b`: its code goes to `a_b.rs`, as does that of package `aB`; rename one"
+            "b.proto: package `a_b`: output file `a_b.rs` conflicts with package `aB`; rename one"
         );
         let files = [file("a.proto", "a", &["M"])];
         let problems = run(&files, &Parameters::new().include_file("a.rs")).unwrap_err();
         assert!(
             problems
                 .to_string()
-                .contains("as does that of parameter `include_file`")
+                .contains("conflicts with parameter `include_file`")
         );
     }
 
     #[test]
-    fn types_that_no_descriptor_declares_are_told() {
-        let what = "its type `.a.M` is no message here; pass the descriptors of all files, as protoc writes them";
+    fn undeclared_types_are_reported() {
+        let what = "unknown message type `.a.M`; include the descriptors of all imports (protoc --include_imports)";
         let problems = run(&[file_with_service("b.proto", "b")], &Parameters::new());
         let expected = format!("b.proto: S.Get: {what}\nb.proto: S.Get: {what}");
         assert_eq!(problems.unwrap_err().to_string(), expected);
     }
 
     #[test]
-    fn names_of_types_that_are_not_generated_are_free() {
+    fn extern_types_do_not_reserve_names() {
         let files = [file("a.proto", "a", &["foo", "Foo"])];
         assert_eq!(
             run(&files, &Parameters::new()).unwrap_err().to_string(),
-            "a.proto: a.Foo: it is `Foo` in Rust, as is message `foo`; rename one"
+            "a.proto: a.Foo: Rust name `Foo` conflicts with message `foo`; rename one"
         );
         let elsewhere = Parameters::new().extern_path(".a.foo", "::elsewhere::Foo");
         assert!(run(&files, &elsewhere).is_ok());
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn modules_of_packages_that_are_not_generated_are_free() {
+    fn extern_packages_do_not_reserve_module_names() {
         let mut outer = file("a.proto", "", &["Google", "A"]);
         for message in &mut outer.message_type {
             message.nested_type.push(self::message("Inner", Vec::new()));
@@ -283,7 +283,7 @@ mod tests {
         let clash = |module: &str, package: &str| {
             let message = module[..1].to_uppercase() + &module[1..];
             format!(
-                "a.proto: {message}: its Rust module `{module}` is also that of package `{package}`; rename one of them"
+                "a.proto: {message}: generated module `{module}` conflicts with package `{package}`; rename one of them"
             )
         };
         let errors = |parameters: &Parameters| {
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_parameters_are_told_to_build_scripts_too() {
+    fn parameters_from_setters_are_validated() {
         let problems = run(&[], &Parameters::new().type_attribute(".", "no")).unwrap_err();
         assert!(
             problems

@@ -1,19 +1,18 @@
-//! Generates Rust for the services of `.proto` files whose methods have Gorums options: calls to many
-//! nodes at once, decided by a quorum of replies.
+//! Generates Rust clients and replica traits for quorum calls from `.proto` files with Gorums method options.
 //!
-//! This is the library behind the protoc plugin `protoc-gen-rust-gorums` and behind `gorums-build`, which
-//! does the same in a build script. Both differ only in where descriptors come from:
+//! This library implements the protoc plugin `protoc-gen-rust-gorums`. In a build script, use `gorums-build`, which
+//! wraps it. Both run the same pipeline:
 //!
 //! ```text
-//! descriptors -> options, by name -> model, validated -> messages, tonic's stubs, our code -> file
+//! descriptors -> validated model -> messages, tonic stubs and quorum calls -> files
 //! ```
 //!
-//! * [`generate`] is that pipeline.
-//! * [`respond`] is the plugin as a function.
-//! * [`Parameters`] are what users can set.
+//! * [`generate`] and [`generate_with_warnings`] run the pipeline.
+//! * [`respond`] implements the protoc plugin protocol.
+//! * [`Parameters`] configures the output.
 //! * [`GORUMS_PROTO`] is the file that declares the options.
 //!
-//! All that is wrong with the input is reported at once, as [`Problems`]: each says where it is and what to do.
+//! All errors in the input are reported together as [`Problems`], each with its location and a remedy.
 #![warn(missing_docs)]
 
 mod cargo_crate;
@@ -45,5 +44,5 @@ pub use plugin::{RequestError, respond};
 pub use problem::Problem;
 pub use problems::Problems;
 
-/// The file `gorums.proto`, which declares the method options: what `.proto` files import.
+/// The contents of `gorums.proto`, which declares the method options.
 pub const GORUMS_PROTO: &str = include_str!("../proto/gorums.proto");

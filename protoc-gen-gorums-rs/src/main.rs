@@ -1,6 +1,6 @@
 //! The protoc plugin `protoc-gen-rust-gorums`.
 //!
-//! protoc runs it without arguments, with a request on stdin. All arguments are for people.
+//! protoc runs it without arguments and sends a request on stdin. The arguments are only for interactive use.
 #![warn(missing_docs)]
 
 use std::error::Error;
@@ -18,13 +18,13 @@ const USAGE: &str = "\
 Usage: protoc-gen-rust-gorums [COMMAND]
 
 Commands:
-  proto <DIR>  Writes gorums.proto, which declares the method options, into a directory, and creates it if need be
+  proto <DIR>  Write gorums.proto, which declares the method options, to DIR (created if missing)
 
 Options:
   -h, --help     Print help
   -V, --version  Print version";
 
-// Parsed by hand: each user's build script compiles what this package depends on.
+// Arguments are parsed by hand, because every user's build script would have to compile a parser dependency.
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = env::args_os().skip(1).collect();
     let words: Vec<&str> = arguments
@@ -40,7 +40,7 @@ fn main() -> ExitCode {
         ["proto", directory] if !directory.starts_with('-') => write_proto(arguments[1].as_ref()),
         _ => {
             let given = words.join(" ");
-            eprintln!("{NAME}: there is no command `{given}`\n\n{USAGE}");
+            eprintln!("{NAME}: unknown command `{given}`\n\n{USAGE}");
             return ExitCode::from(2);
         }
     };
@@ -60,10 +60,10 @@ fn help() -> Result<(), Box<dyn Error>> {
          {USAGE}\n\n\
          Usage with protoc:\n  protoc --rust-gorums_out=DIR [--rust-gorums_opt=NAME=VALUE,...] FILE.proto\n\n\
          Parameters:\n{}\n\n\
-         PATH is a proto path: `.package.Message.field`, the last parts of one, or `.` for everything.\n\
-         A comma in a value is written `\\,`.\n\n\
-         Each package becomes one file, and a call of protoc overwrites the files of the calls before it: name all files \
-         of a package in one call, and with include_file or gen_crate those of all packages.",
+         PATH is a prefix of a full name (`.package.Message`), a suffix (`Message.field`), or `.` for everything.\n\
+         Escape a comma in a value as `\\,`.\n\n\
+         Each package becomes one file, which the next protoc run overwrites. Therefore, pass all files of a package \
+         in one run.\nWith include_file or gen_crate, pass all packages in one run.",
         Parameters::help()
     ))
 }
@@ -78,7 +78,7 @@ fn answer_protoc() -> Result<(), Box<dyn Error>> {
     // Panics become errors in the response, so their usual message would be noise.
     panic::set_hook(Box::new(|_| {}));
     let response = respond(&request)
-        .map_err(|error| format!("{error}; protoc runs this program, --help tells how"))?;
+        .map_err(|error| format!("{error}; this program is a protoc plugin, see --help"))?;
     let mut stdout = io::stdout().lock();
     stdout.write_all(&response)?;
     Ok(stdout.flush()?)

@@ -1,4 +1,4 @@
-//! Runs prost-build: the text of messages and the Rust paths of types.
+//! Runs prost-build to generate messages and resolve the Rust paths of types.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -20,8 +20,7 @@ use crate::problems::Problems;
 /// `prost-types`, and cannot have another version.
 const WELL_KNOWN_TYPES: &str = "::gorums_runtime::prost_types";
 
-/// Types inside the functions that prost-derive writes. They hide enums with the same names, unless the enums' paths
-/// have more parts.
+/// Helper types that prost-derive declares inside functions. They shadow unqualified enums of the same name.
 const DERIVED_TYPES: [&str; 5] = [
     "Inner",
     "KeyWrapper",
@@ -40,7 +39,7 @@ pub(crate) struct Generated {
 }
 
 impl Generated {
-    /// Replaces the placeholders by the documentation.
+    /// Replaces the placeholders with documentation.
     pub(crate) fn document(&mut self, docs: &Docs) {
         for text in self.text.values_mut() {
             *text = docs.fill(text);
@@ -142,7 +141,7 @@ fn run(
     })
 }
 
-/// Lengthens the paths of enums that would be hidden.
+/// Qualifies the enums that [`DERIVED_TYPES`] would shadow.
 fn unhide(mut text: String) -> String {
     for name in DERIVED_TYPES {
         for (start, end) in [("enumeration = \"", "\", "), ("enumeration(", ")\", ")] {
@@ -231,14 +230,14 @@ impl ServiceGenerator for Collector {
     }
 }
 
-/// The message of a panic, in one line.
+/// Returns a panic's message on one line.
 fn panic_text(panic: Box<dyn Any + Send>) -> String {
     let text = match panic.downcast_ref::<String>() {
         Some(text) => text.as_str(),
         None => panic
             .downcast_ref()
             .copied()
-            .unwrap_or("it failed without a message"),
+            .unwrap_or("panic without a message"),
     };
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -249,7 +248,7 @@ mod tests {
     use crate::testing::file;
     use prost_types::{EnumDescriptorProto, EnumValueDescriptorProto, ServiceDescriptorProto};
 
-    /// prost panics at enum values whose Rust names are equal.
+    /// Returns a file that makes prost-build panic, because two enum values have the same Rust name.
     fn file_that_fails(name: &str) -> FileDescriptorProto {
         let value = |name: &str, number| EnumValueDescriptorProto {
             name: Some(name.to_owned()),
@@ -281,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn files_that_are_not_wanted_cannot_fail() {
+    fn imported_files_are_not_generated() {
         let others = [file_that_fails("bad.proto")];
         let generated =
             generate(&[file("good.proto", "b", &[])], &others, &Parameters::new()).unwrap();

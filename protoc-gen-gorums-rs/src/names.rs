@@ -1,16 +1,15 @@
-//! How names in a `.proto` file become names in Rust.
+//! Converts proto names to Rust names.
 //!
-//! Types, functions and packages are named as prost names them, the modules of a service as tonic does,
-//! so that all generated code agrees.
+//! The rules must match prost's for types, functions and packages, and tonic's for service modules.
 
 use heck::{ToSnakeCase, ToUpperCamelCase};
 
-/// The name of a type.
+/// Converts `name` to a type name.
 pub(crate) fn upper_camel(name: &str) -> String {
     escape_keyword(name.to_upper_camel_case())
 }
 
-/// The first part of the names of types, which may be a keyword.
+/// Converts `name` to a prefix for type names. A prefix needs no keyword escaping.
 pub(crate) fn type_stem(name: &str) -> String {
     let stem = name.to_upper_camel_case();
     if stem.starts_with(char::is_numeric) {
@@ -20,12 +19,12 @@ pub(crate) fn type_stem(name: &str) -> String {
     }
 }
 
-/// The name of a function, field or module.
+/// Converts `name` to a function, field or module name.
 pub(crate) fn snake(name: &str) -> String {
     escape_keyword(name.to_snake_case())
 }
 
-/// The name of a variant of an enum: without the enum's name as a prefix, unless that is retained.
+/// Returns the variant name of an enum value. The enum's name is stripped unless `retain_prefix` is set.
 pub(crate) fn enum_value(item: &str, value: &str, retain_prefix: bool) -> String {
     let name = upper_camel(value);
     let stripped = name.strip_prefix(&upper_camel(item));
@@ -35,13 +34,13 @@ pub(crate) fn enum_value(item: &str, value: &str, retain_prefix: bool) -> String
     }
 }
 
-/// The name of a method's quorum function.
+/// Returns the name of a method's quorum function.
 pub(crate) fn quorum_function(method: &str) -> String {
     escape_keyword(format!("{}_qf", method.to_snake_case()))
 }
 
-/// Whether a name cannot become a Rust name: because it has no letter or digit, or because it has characters that
-/// protoc would have refused. Descriptors need not come from protoc.
+/// Returns whether `name` has no Rust equivalent. This also covers names that protoc rejects, because descriptors can
+/// come from other tools.
 pub(crate) fn is_unusable(name: &str) -> bool {
     let is_sign = |c: char| c != '_' && !c.is_ascii_alphanumeric();
     name.starts_with(|c: char| c.is_ascii_digit())
@@ -49,7 +48,7 @@ pub(crate) fn is_unusable(name: &str) -> bool {
         || !name.contains(|c: char| c.is_ascii_alphanumeric())
 }
 
-/// The first part of the names of the modules that tonic makes for a service.
+/// Returns the prefix of tonic's module names for a service.
 ///
 /// It differs from [`snake`] where capitals or digits meet, as in `KVStore` (`k_v_store`).
 pub(crate) fn module_stem(service_type: &str) -> String {
@@ -63,7 +62,7 @@ pub(crate) fn module_stem(service_type: &str) -> String {
     stem
 }
 
-/// The name of a method's function where `taken` are the names of other functions of the type.
+/// Appends an underscore to `function` if the name is taken.
 pub(crate) fn avoid(function: &str, taken: &[&str]) -> String {
     if taken.contains(&function) {
         format!("{function}_")
@@ -72,7 +71,7 @@ pub(crate) fn avoid(function: &str, taken: &[&str]) -> String {
     }
 }
 
-/// The module path of a package.
+/// Returns the module path of a package.
 pub(crate) fn package_modules(package: &str) -> Vec<String> {
     package
         .split('.')
@@ -113,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn any_letter_case_gives_one_style() {
+    fn letter_case_is_normalized() {
         for name in ["ReadAll", "readAll", "read_all", "READ_ALL"] {
             assert_eq!(snake(name), "read_all");
             assert_eq!(upper_camel(name), "ReadAll");
@@ -121,14 +120,14 @@ mod tests {
     }
 
     #[test]
-    fn quorum_functions_are_no_keywords_and_begin_with_no_digit() {
+    fn quorum_function_names_are_valid_identifiers() {
         assert_eq!(quorum_function("_1"), "_1_qf");
         assert_eq!(quorum_function("Type"), "type_qf");
         assert_eq!(quorum_function("self"), "self_qf");
     }
 
     #[test]
-    fn module_stems_are_those_of_tonic() {
+    fn module_stems_match_tonic() {
         for (service, stem) in [
             ("Service", "service"),
             ("ThatHasALongName", "that_has_a_long_name"),
@@ -146,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn only_underscores_or_other_signs_are_no_name() {
+    fn invalid_identifiers_are_unusable() {
         for name in ["", "__", "a~b", "a b", "ä", "1a"] {
             assert!(is_unusable(name), "{name}");
         }

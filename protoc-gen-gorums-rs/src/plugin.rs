@@ -1,4 +1,4 @@
-//! The protoc plugin as a function.
+//! Implements the protoc plugin protocol.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -16,30 +16,30 @@ use crate::parameters::Parameters;
 /// `FEATURE_PROTO3_OPTIONAL` and `FEATURE_SUPPORTS_EDITIONS`.
 const FEATURES: u64 = 1 | 2;
 
-/// The plugin's input is not what protoc sends to plugins.
+/// The plugin's input is not a valid request from protoc.
 #[derive(Clone, Debug, Error, PartialEq)]
 #[non_exhaustive]
 pub enum RequestError {
-    /// It is not an encoded `CodeGeneratorRequest`.
+    /// The input is not an encoded `CodeGeneratorRequest`.
     #[error("the input is not a request from protoc: {0}")]
     Malformed(#[from] DecodeError),
-    /// It is one, but asks for no file, which protoc never does.
-    #[error("the input is not a request from protoc: no file is to be generated")]
+    /// The request lists no files to generate.
+    #[error("the input is not a request from protoc: it lists no files to generate")]
     Empty,
 }
 
-/// Answers an encoded `google.protobuf.compiler.CodeGeneratorRequest` with an encoded
-/// `CodeGeneratorResponse`: the generated files, or all problems.
+/// Handles an encoded `google.protobuf.compiler.CodeGeneratorRequest`, and returns an encoded `CodeGeneratorResponse`
+/// with the generated files or the errors. Warnings go to stderr, because the response has no field for them.
 ///
 /// # Errors
 ///
-/// If the input is not a request: then nobody waits for a response.
+/// Returns an error only if `request` is not a valid request.
 pub fn respond(request: &[u8]) -> Result<Vec<u8>, RequestError> {
     let request = mirror::Request::decode(request)?;
     if request.file_to_generate.is_empty() {
         return Err(RequestError::Empty);
     }
-    // The last defence: protoc shows an error in a response well, but a panic badly.
+    // protoc displays an error response more clearly than a crash.
     let answer = catch_unwind(AssertUnwindSafe(|| answer(&request)))
         .unwrap_or_else(|_| Err("the generator failed; please report this as a bug".to_owned()));
     let mut response = CodeGeneratorResponse {
@@ -65,13 +65,13 @@ pub fn respond(request: &[u8]) -> Result<Vec<u8>, RequestError> {
         minimum_edition: Some(MINIMUM_EDITION),
         maximum_edition: Some(MAXIMUM_EDITION),
     };
-    // Encoded messages one after the other are one message with the fields of both.
+    // Concatenating encoded messages merges their fields.
     Ok([response.encode_to_vec(), editions.encode_to_vec()].concat())
 }
 
-/// Makes buf fail where it would lose code. Unless told otherwise, it runs the plugin once for each folder, and of files with
-/// one name it keeps the first. Each file gets an insertion point with a name of its own, and an empty insertion there: for
-/// a file that was dropped, buf does not find it, and says its name.
+/// Makes buf fail instead of silently dropping code. By default, buf runs the plugin once per directory and keeps only
+/// the first output with each name. Each file therefore gets a unique insertion point and an empty insertion. If buf
+/// drops the file, the insertion fails, and buf prints the point's name, which contains the remedy.
 fn mark(files: &mut Vec<GeneratedFile>, protos: &[String]) {
     let first = protos.iter().min().map_or("", String::as_str);
     let point =
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn buf_finds_the_insertions_of_each_folder_in_its_own_files_only() {
+    fn insertion_points_are_unique_per_directory() {
         let [one, other] = ["a/a.proto", "b/b.proto"].map(|proto| {
             let mut files = vec![GeneratedFile::new("a.rs", "code\n".to_owned())];
             mark(&mut files, &[proto.to_owned()]);
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn other_input_is_no_request() {
+    fn invalid_requests_are_rejected() {
         assert!(matches!(
             respond(b"\xff\xff"),
             Err(RequestError::Malformed(_))

@@ -1,10 +1,10 @@
-//! A problem with the input, in the form that protoc shows.
+//! A single diagnostic.
 
 use std::fmt;
 
-/// One problem with the input, and what to do about it.
+/// An error or warning about the input, with a remedy.
 ///
-/// Displayed as `file.proto:line: Service.Method: what is wrong; what to do`, without the parts that are unknown.
+/// Displayed as `file.proto:line: Service.Method: cause; remedy`. Unknown parts are omitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     file: Option<String>,
@@ -14,7 +14,7 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// A problem that is not about a file; `text` is "what is wrong; what to do".
+    /// Creates a problem without a location. `text` has the form "cause; remedy".
     pub(crate) fn new(text: impl Into<String>) -> Self {
         Self {
             file: None,
@@ -24,7 +24,7 @@ impl Problem {
         }
     }
 
-    /// A problem of the file.
+    /// Creates a problem located in `file`.
     pub(crate) fn in_file(file: impl Into<String>, text: impl Into<String>) -> Self {
         Self {
             file: Some(file.into()),
@@ -44,22 +44,22 @@ impl Problem {
         self
     }
 
-    /// The `.proto` file, as it was imported.
+    /// Returns the import path of the `.proto` file.
     pub fn file(&self) -> Option<&str> {
         self.file.as_deref()
     }
 
-    /// The line in the file, counted from 1; `None` if the descriptors have no source information.
+    /// Returns the 1-based line number, or `None` if the descriptors have no source information.
     pub fn line(&self) -> Option<u32> {
         self.line
     }
 
-    /// The service, method, message or field.
+    /// Returns the name of the affected service, method, message or field.
     pub fn subject(&self) -> Option<&str> {
         self.subject.as_deref()
     }
 
-    /// What is wrong and what to do.
+    /// Returns the cause and its remedy.
     pub fn text(&self) -> &str {
         &self.text
     }
@@ -84,11 +84,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn display_leaves_out_what_is_not_known() {
-        let whole = Problem::in_file("a.proto", "is wrong; mend it")
+    fn display_omits_unknown_parts() {
+        let whole = Problem::in_file("a.proto", "is wrong; fix it")
             .at(Some(3))
             .about("S.M");
-        assert_eq!(whole.to_string(), "a.proto:3: S.M: is wrong; mend it");
+        assert_eq!(whole.to_string(), "a.proto:3: S.M: is wrong; fix it");
         let no_line = Problem::in_file("a.proto", "is wrong").about("S.M");
         assert_eq!(no_line.to_string(), "a.proto: S.M: is wrong");
         assert_eq!(Problem::new("is wrong").to_string(), "is wrong");

@@ -1,11 +1,11 @@
-//! All problems of a run.
+//! A list of diagnostics.
 
 use std::collections::HashMap;
 use std::fmt;
 
 use crate::problem::Problem;
 
-/// All problems of a run, in the order of files and lines.
+/// All problems found in the input, sorted by file and line.
 ///
 /// Displayed one per line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub struct Problems {
 }
 
 impl Problems {
-    /// The problems.
+    /// Returns an iterator over the problems.
     pub fn iter(&self) -> std::slice::Iter<'_, Problem> {
         self.problems.iter()
     }
@@ -23,7 +23,7 @@ impl Problems {
         self.problems.push(problem);
     }
 
-    /// `Ok` when there are none.
+    /// Returns `Ok` if the list is empty.
     pub(crate) fn into_result(self) -> Result<(), Self> {
         if self.problems.is_empty() {
             Ok(())
@@ -32,7 +32,7 @@ impl Problems {
         }
     }
 
-    /// Sorts them by files and lines. Those that concern no file come first.
+    /// Sorts by file and line. Problems without a file come first.
     pub(crate) fn sort<'a>(&mut self, files: impl IntoIterator<Item = &'a str>) {
         let order: HashMap<&str, usize> = files.into_iter().zip(0..).collect();
         self.problems.sort_by_key(|problem| {

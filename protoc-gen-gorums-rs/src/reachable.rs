@@ -1,9 +1,9 @@
-//! What a graph leads to.
+//! Graph algorithms for imports and message references.
 
 use std::collections::HashSet;
 use std::hash::Hash;
 
-/// The nodes `from`, and all to which `next` leads from them.
+/// Returns the nodes reachable from `from`, inclusive. `next` returns a node's successors.
 pub(crate) fn reachable<T: Copy + Eq + Hash, N: IntoIterator<Item = T>>(
     from: impl IntoIterator<Item = T>,
     next: impl Fn(T) -> N,

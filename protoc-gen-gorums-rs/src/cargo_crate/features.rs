@@ -6,27 +6,27 @@ use crate::descriptor::Sources;
 use crate::parameters::Parameters;
 use crate::reachable::reachable;
 
-/// The feature that has those of all packages.
+/// The feature that enables all packages.
 pub(super) const ALL: &str = "proto_full";
 
 /// Names that a package's feature cannot have.
 pub(crate) const RESERVED: [&str; 2] = [ALL, "default"];
 
-/// The cargo features of packages: each has those of the packages that it imports.
+/// One cargo feature per package, each with the features that it enables.
 #[derive(Debug)]
 pub(crate) struct Features(BTreeMap<String, BTreeSet<String>>);
 
-/// The name of the package's feature, which for protos without a package is that of their file.
+/// Returns the name of a package's feature. The unnamed package uses its file name.
 pub(crate) fn feature_name(package: &str, parameters: &Parameters) -> String {
     match package {
         "" => parameters.default_package_filename.clone(),
-        // No package has a dash in its name, so that no two features have one name.
+        // Package names cannot contain dashes, so feature names stay unique.
         package => package.replace('.', "-"),
     }
 }
 
 impl Features {
-    /// The features of the packages `with_code`.
+    /// Creates a feature for each package in `with_code`.
     pub(crate) fn new(
         sources: &Sources,
         with_code: &BTreeSet<&str>,
@@ -46,7 +46,7 @@ impl Features {
     }
 }
 
-/// The packages that each package imports. What the options' own file imports has no part in the code.
+/// Returns the packages that each package imports. The imports of gorums.proto do not affect generated code.
 fn imports(sources: &Sources) -> HashMap<&str, BTreeSet<&str>> {
     let package_of: HashMap<&str, &str> = sources
         .iter()
@@ -61,8 +61,8 @@ fn imports(sources: &Sources) -> HashMap<&str, BTreeSet<&str>> {
     imports
 }
 
-/// The packages with code that the package imports, directly or through packages without code. Through a package with code
-/// its own feature leads.
+/// Returns the generated packages that `package` imports, directly or through packages without code. Cargo resolves the
+/// remaining transitive imports.
 fn needs<'a>(
     package: &'a str,
     imports: &HashMap<&'a str, BTreeSet<&'a str>>,
@@ -83,7 +83,7 @@ mod tests {
     use crate::testing::{file, sources};
 
     #[test]
-    fn a_feature_has_those_of_the_packages_that_its_package_imports() {
+    fn features_enable_imported_packages() {
         let files = [
             file("descriptor.proto", "google.protobuf", &[]),
             file("gorums.proto", "gorums", &["descriptor.proto"]),

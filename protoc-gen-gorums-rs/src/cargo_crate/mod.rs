@@ -1,4 +1,4 @@
-//! What makes a crate of the code: its `Cargo.toml`, and a cargo feature for each package.
+//! Output of `gen_crate`: a `Cargo.toml` with one feature per package.
 
 mod features;
 mod manifest;

@@ -1,4 +1,4 @@
-//! The names that prost gives to messages, enums and what is inside them.
+//! Checks the Rust names that prost generates for messages, enums and their members.
 
 use std::collections::HashSet;
 
@@ -13,8 +13,8 @@ use crate::names;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
 
-/// Reports names of messages, enums and their parts that collide or cannot become Rust names. `proto` is the file as
-/// prost-build gets it, and `scope` is the package's module.
+/// Reports names that collide or are not valid in Rust. `proto` is the lowered file, and `scope` is the package's
+/// module.
 pub(super) fn check(
     source: &Source,
     proto: &FileDescriptorProto,
@@ -45,7 +45,7 @@ struct Walk<'a> {
 }
 
 impl<'a> Walk<'a> {
-    /// The element with this name; `None` if that cannot become a Rust name, which is reported.
+    /// Calls [`Named::new`] for an element of this file.
     fn named<T>(&mut self, kind: &str, element: &Element<'_, T>, name: &str) -> Option<Named<'a>> {
         let Element {
             path, full_name, ..
@@ -78,7 +78,7 @@ impl<'a> Walk<'a> {
         self.oneofs(message, &mut fields, &mut inner);
     }
 
-    /// The fields of the struct, and the functions that prost makes for them.
+    /// Registers the struct's fields and their accessors.
     fn fields(&mut self, message: &Element<'_, DescriptorProto>, fields: &mut Scope) {
         let mut functions = Scope::default();
         for field in message.fields() {
@@ -95,14 +95,14 @@ impl<'a> Walk<'a> {
             match self.functions(message, field.proto) {
                 Some(names) => functions.companions("function", names, &named, self.problems),
                 None => named.report(
-                    "prost cannot make a map to enums whose name is a keyword in Rust; rename it",
+                    "prost does not support a Rust keyword as the name of a map field with enum values; rename the field",
                     self.problems,
                 ),
             }
         }
     }
 
-    /// The fields that stand for oneofs, and the types of the oneofs, in the message's module.
+    /// Registers each oneof's field in `fields`, and its enum in `module`.
     fn oneofs(
         &mut self,
         message: &Element<'_, DescriptorProto>,
@@ -132,7 +132,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// The names of the functions that prost derives for the field; `None` if it cannot name them.
+    /// Returns the names of the accessors that prost derives for `field`, or `None` if they would be invalid.
     fn functions(
         &self,
         message: &Element<'_, DescriptorProto>,
@@ -175,7 +175,7 @@ impl<'a> Walk<'a> {
         let mut variants = Scope::default();
         let mut numbers = HashSet::new();
         for value in item.values() {
-            // prost skips further names of the same number.
+            // prost skips aliases.
             if !numbers.insert(value.proto.number()) {
                 continue;
             }
@@ -188,12 +188,12 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// Whether the field is a variant of a oneof. The oneof of a proto3 `optional` field exists in descriptors only.
+/// Returns whether `field` is in a real oneof, not the synthetic oneof of a proto3 `optional` field.
 fn in_oneof(field: &FieldDescriptorProto) -> bool {
     field.oneof_index.is_some() && !field.proto3_optional()
 }
 
-/// The name of the type of a oneof.
+/// Returns the name of a oneof's Rust enum.
 fn oneof_type(message: &DescriptorProto, oneof: &str) -> String {
     let name = names::upper_camel(oneof);
     let messages = message.nested_type.iter().map(DescriptorProto::name);
@@ -208,7 +208,7 @@ fn oneof_type(message: &DescriptorProto, oneof: &str) -> String {
     }
 }
 
-/// Whether prost makes a module for what is inside the message.
+/// Returns whether prost generates a module for the message's nested types.
 fn has_module(message: &DescriptorProto) -> bool {
     !message.enum_type.is_empty()
         || message.field.iter().any(in_oneof)

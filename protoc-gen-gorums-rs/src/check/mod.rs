@@ -1,7 +1,7 @@
-//! What prost, tonic or rustc would refuse, or what would fail at run time.
+//! Rejects input that would fail in prost, tonic or rustc, or at run time.
 //!
-//! Different names in protos can become the same name in Rust. [`Scope`] finds these: the walks over
-//! [messages](messages) and [services](services) register the name of every generated item in its Rust scope.
+//! Distinct proto names can map to the same Rust name. To detect this, [`messages`] and [`services`] register every
+//! generated name in a [`Scope`].
 
 mod messages;
 mod packages;
@@ -19,8 +19,8 @@ use crate::problems::Problems;
 
 use scope::{Named, Scope};
 
-/// Reports everything in the packages whose code would not compile or not work. `lowered` has all their files, in the
-/// order of the packages. What is wrong with the code of messages goes to `of_messages`.
+/// Runs all checks. `lowered` starts with the files of `packages`, in order, followed by their imports. Problems that
+/// only affect message code go to `of_messages`.
 pub(crate) fn check(
     packages: &[Package<'_>],
     sources: &Sources,

@@ -1,4 +1,4 @@
-//! The names of packages.
+//! Checks package names.
 
 use std::collections::HashMap;
 
@@ -12,11 +12,11 @@ use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
 
-/// Numbers of fields in the descriptor of a file.
+/// Field numbers in `FileDescriptorProto`.
 const PACKAGE: i32 = 2;
 const DEPENDENCY: i32 = 3;
 
-/// Reports packages that have no module or no file of their own.
+/// Reports packages whose module, file or feature name is invalid or already taken.
 pub(super) fn check(
     packages: &[Package<'_>],
     sources: &Sources,
@@ -27,7 +27,8 @@ pub(super) fn check(
     for package in packages {
         let mut parts = package.name.split('.');
         if let Some(part) = parts.find(|part| is_unusable(part)) {
-            let text = format!("its part `{part}` cannot become a Rust name; use letters");
+            let text =
+                format!("segment `{part}` cannot be converted to a Rust identifier; use letters");
             let files = package.files.iter();
             problems.extend(files.map(|file| of_package(file, &text)));
             continue;
@@ -38,13 +39,12 @@ pub(super) fn check(
         let name = output::file_name(package, parameters);
         let subject = format!("package `{}`", package.name);
         if let Some(other) = owners.insert(name.clone(), subject) {
-            let text = format!("its code goes to `{name}`, as does that of {other}; rename one");
+            let text = format!("output file `{name}` conflicts with {other}; rename one");
             problems.push(of_package(file, &text));
         }
         let feature = feature_name(&package.name, parameters);
         if parameters.gen_crate.is_some() && RESERVED.contains(&feature.as_str()) {
-            let text =
-                format!("every generated crate has a feature `{feature}`; rename the package");
+            let text = format!("the feature name `{feature}` is reserved; rename the package");
             problems.push(of_package(file, &text));
         }
     }
@@ -53,31 +53,34 @@ pub(super) fn check(
     }
 }
 
-/// A problem of the file's package.
+/// Creates a problem located at the file's `package` statement.
 fn of_package(file: &Source, text: &str) -> Problem {
     let subject = format!("package `{}`", file.package());
     file.problem(&[PACKAGE], &subject, text)
 }
 
-/// The names of files that no package's file can have, and what has them.
+/// Returns the reserved file names, each with a description of its owner.
 fn taken_names(parameters: &Parameters) -> HashMap<String, String> {
     let mut taken = HashMap::new();
     if let Some(name) = parameters.included_by() {
         let owner = match parameters.include_file {
             Some(_) => "parameter `include_file`",
-            None => "the root of the crate (see `include_file`)",
+            None => "the crate root (see `include_file`)",
         };
         taken.insert(name.to_owned(), owner.to_owned());
     }
     if parameters.gen_crate.is_some() {
         for program in ["src/main.rs", "src/bin/bin.rs"] {
-            taken.insert(program.to_owned(), "a program of the crate".to_owned());
+            taken.insert(
+                program.to_owned(),
+                "a binary target of the crate".to_owned(),
+            );
         }
     }
     taken
 }
 
-/// Reports packages whose modules are missing in the include file, which has only those of this run.
+/// Reports imported packages that would be missing from the include file.
 fn check_included(
     packages: &[Package<'_>],
     sources: &Sources,
@@ -96,8 +99,8 @@ fn check_included(
                 continue;
             }
             let text = format!(
-                "package `{package}` is not among those to generate, so that the include file has no module of it; \
-                 name its files in the same call of protoc (for buf, set `strategy: all`), or set `extern_path`"
+                "package `{package}` is imported but not generated, so it would be missing from the include file; \
+                 pass its files to the same protoc run (for buf, set `strategy: all`), or set `extern_path`"
             );
             let line = file.line(&[DEPENDENCY, index]);
             problems.push(Problem::in_file(file.name(), text).at(line));
@@ -105,7 +108,7 @@ fn check_included(
     }
 }
 
-/// The scope of the package's module, with the modules of the packages inside it.
+/// Creates the scope of a package's module, with the names of its subpackages reserved.
 pub(super) fn scope(package: &Package<'_>, sources: &Sources, parameters: &Parameters) -> Scope {
     let mut scope = Scope::default();
     let outer = package.modules();
@@ -120,7 +123,7 @@ pub(super) fn scope(package: &Package<'_>, sources: &Sources, parameters: &Param
     scope
 }
 
-/// Whether the file has code in the module of its package.
+/// Returns whether `file` contributes code to its package's module.
 fn has_module(file: &Source, parameters: &Parameters) -> bool {
     let package = file.package();
     let is_elsewhere = match package {
@@ -133,7 +136,7 @@ fn has_module(file: &Source, parameters: &Parameters) -> bool {
     !is_elsewhere && (has_types || !proto.service.is_empty())
 }
 
-/// Whether no module name can be made of the part of a package's name. A package without a name has no parts.
+/// Returns whether a package name segment is invalid as a module name. The unnamed package has one empty segment.
 fn is_unusable(part: &str) -> bool {
     !part.is_empty() && names::is_unusable(part)
 }

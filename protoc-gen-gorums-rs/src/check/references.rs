@@ -10,7 +10,7 @@ use crate::problems::Problems;
 
 /// Reports fields and methods whose types are missing. protoc never produces these; other descriptors may.
 pub(super) fn check(packages: &[Package<'_>], sources: &Sources, problems: &mut Problems) {
-    // What each type is, by full names with a leading dot.
+    // The kind of each type, keyed by full name with a leading dot.
     let mut kinds = HashMap::new();
     for file in sources.iter().map(Source::element) {
         let messages = file.all_messages().into_iter();
@@ -22,7 +22,7 @@ pub(super) fn check(packages: &[Package<'_>], sources: &Sources, problems: &mut 
         let mut check = |path: &[i32], subject: &str, kind: &str, name: &str| {
             if kinds.get(name) != Some(&kind) {
                 let text = format!(
-                    "its type `{name}` is no {kind} here; pass the descriptors of all files, as protoc writes them"
+                    "unknown {kind} type `{name}`; include the descriptors of all imports (protoc --include_imports)"
                 );
                 problems.push(source.problem(path, subject, text));
             }

@@ -6,20 +6,20 @@ use crate::descriptor::Source;
 use crate::names;
 use crate::problems::Problems;
 
-/// An element of a proto that Rust items are named after.
+/// A proto element that gives its name to Rust items.
 #[derive(Clone, Debug)]
 pub(super) struct Named<'a> {
     file: &'a Source,
-    /// Its path in the file's descriptor.
+    /// The element's source location path.
     path: Vec<i32>,
-    /// The subject of its problems.
+    /// The name to show in this element's problems.
     subject: String,
     /// How the problems of other elements refer to it, such as ``message `M` ``.
     title: String,
 }
 
 impl<'a> Named<'a> {
-    /// The `kind` of element that has this name; `None` if that cannot become a Rust name, which is reported.
+    /// Validates the element's name. Reports a problem and returns `None` if it has no Rust equivalent.
     pub(super) fn new(
         file: &'a Source,
         path: &[i32],
@@ -28,7 +28,7 @@ impl<'a> Named<'a> {
         problems: &mut Problems,
     ) -> Option<Self> {
         if names::is_unusable(name) {
-            let text = "its name cannot become a Rust name; use letters";
+            let text = "the name cannot be converted to a Rust identifier; use letters";
             problems.push(file.problem(path, subject, text));
             return None;
         }
@@ -45,7 +45,7 @@ impl<'a> Named<'a> {
     }
 }
 
-/// The names in one Rust scope and namespace, and the elements that have them.
+/// The names in one Rust scope and namespace, with their owners.
 #[derive(Debug, Default)]
 pub(super) struct Scope {
     owners: HashMap<String, String>,
@@ -67,13 +67,13 @@ impl Scope {
         let Some(owner) = self.take(&name, element) else {
             return true;
         };
-        let text = format!("it is `{name}` in Rust, as is {owner}; rename one");
+        let text = format!("Rust name `{name}` conflicts with {owner}; rename one");
         element.report(text, problems);
         false
     }
 
-    /// Registers the names of the `kind`s that are generated beside the element's Rust item. Reports those that are
-    /// taken, at most one for each other element.
+    /// Registers additional items generated for `element`, such as accessors or modules. Reports at most one conflict
+    /// per other element.
     pub(super) fn companions(
         &mut self,
         kind: &str,
@@ -90,9 +90,9 @@ impl Scope {
                 continue;
             }
             let text = if owner == element.title {
-                format!("its Rust {kind} `{name}` has the name of its type; rename it")
+                format!("generated {kind} `{name}` has the same name as the type; rename it")
             } else {
-                format!("its Rust {kind} `{name}` is also that of {owner}; rename one of them")
+                format!("generated {kind} `{name}` conflicts with {owner}; rename one of them")
             };
             element.report(text, problems);
             reported.push(owner);

@@ -1,4 +1,4 @@
-//! The names of the code that tonic and this crate generate for services.
+//! Checks the Rust names generated for services.
 
 use prost_types::ServiceDescriptorProto;
 
@@ -35,7 +35,7 @@ pub(super) fn check(
     }
 }
 
-/// Reports names of methods. The model has only the methods without other problems.
+/// Checks method names. This reads the descriptor, because the model omits methods with invalid options.
 fn check_methods(
     file: &Source,
     service: &Element<'_, ServiceDescriptorProto>,

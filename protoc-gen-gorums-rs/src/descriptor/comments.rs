@@ -4,8 +4,8 @@ use prost::{DecodeError, Message};
 
 use super::mirror;
 
-/// The file's descriptor with its comments in UTF-8, which every decoder of strings demands. protoc does not read
-/// comments, and passes on what an editor wrote in Latin-1.
+/// Converts the comments in an encoded file descriptor to UTF-8, reading invalid bytes as Latin-1. protoc copies
+/// comments verbatim, but prost only decodes valid UTF-8.
 pub(crate) fn in_utf8(descriptor: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let mut file = mirror::RawFile::decode(descriptor)?;
     let locations = file
@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_but_the_comments_stays() {
+    fn only_comments_are_changed() {
         let location = |comment: &str| prost_types::source_code_info::Location {
             path: vec![4, 0],
             span: vec![1, 2, 3],

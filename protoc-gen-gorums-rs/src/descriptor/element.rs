@@ -1,4 +1,4 @@
-//! The elements of a file, with their names and places.
+//! Traverses the declarations of a file.
 
 use prost_types::{
     DescriptorProto, EnumDescriptorProto, EnumValueDescriptorProto, FieldDescriptorProto,
@@ -8,18 +8,18 @@ use prost_types::{
 
 use super::qualified;
 
-/// A file, or what it declares: a message, a field, a service and so on.
+/// A file or one of its declarations: a message, field, service and so on.
 #[derive(Debug)]
 pub(crate) struct Element<'a, T> {
-    /// The name with those of all that is around it. That of a file is its package's.
+    /// The fully qualified name, without a leading dot. For a file, this is the package.
     pub(crate) full_name: String,
-    /// The path in the file's descriptor, which the paths of source locations are.
+    /// The path that identifies the element in `SourceCodeInfo`.
     pub(crate) path: Vec<i32>,
     pub(crate) proto: &'a T,
 }
 
 impl<'a, T> Element<'a, T> {
-    /// The elements inside it that its descriptor has in the field with this number.
+    /// Returns the child elements `protos`, which the descriptor stores in field `number`.
     fn inner<U>(&self, number: i32, protos: &'a [U], name: fn(&U) -> &str) -> Vec<Element<'a, U>> {
         let inner = protos.iter().zip(0..).map(|(proto, index)| Element {
             full_name: qualified(&self.full_name, name(proto)),
@@ -51,7 +51,7 @@ impl<'a> Element<'a, FileDescriptorProto> {
         self.inner(6, &self.proto.service, ServiceDescriptorProto::name)
     }
 
-    /// The messages, also those inside others.
+    /// Returns all messages, including nested ones.
     pub(crate) fn all_messages(&self) -> Vec<Element<'a, DescriptorProto>> {
         let mut messages = self.messages();
         let mut next = 0;
@@ -62,7 +62,7 @@ impl<'a> Element<'a, FileDescriptorProto> {
         messages
     }
 
-    /// The enums, also those inside messages.
+    /// Returns all enums, including nested ones.
     pub(crate) fn all_enums(&self) -> Vec<Element<'a, EnumDescriptorProto>> {
         let mut enums = self.enums();
         enums.extend(self.all_messages().iter().flat_map(|outer| outer.enums()));
@@ -100,7 +100,7 @@ impl<'a> Element<'a, ServiceDescriptorProto> {
     }
 }
 
-/// Whether the message is the entry of a map, which has no Rust type.
+/// Returns whether `message` is a synthetic map entry, which has no Rust type.
 pub(crate) fn is_map_entry(message: &DescriptorProto) -> bool {
     let options = message.options.as_ref();
     options.is_some_and(MessageOptions::map_entry)

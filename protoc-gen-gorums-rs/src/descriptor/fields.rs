@@ -1,19 +1,19 @@
-//! The fields of an encoded message without its descriptor.
+//! Decodes a message's fields without a schema.
 
 use prost::DecodeError;
-// What the code that prost derives reads messages with.
+// The primitives that prost's derived code uses.
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
-/// The value of a field, as far as the encoding determines it.
+/// A field value, classified by wire type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Value<'a> {
     Varint(u64),
     Bytes(&'a [u8]),
-    /// A fixed-width number, or a group: no option of ours has one.
+    /// A fixed-width number or a group. Gorums options use neither.
     Other,
 }
 
-/// Reads the fields in their order: number and value.
+/// Returns the number and value of each field, in wire order.
 pub(crate) fn read(mut bytes: &[u8]) -> Result<Vec<(u32, Value<'_>)>, DecodeError> {
     let mut fields = Vec::new();
     while !bytes.is_empty() {
@@ -24,7 +24,7 @@ pub(crate) fn read(mut bytes: &[u8]) -> Result<Vec<(u32, Value<'_>)>, DecodeErro
         let value = match wire_type {
             WireType::Varint => Value::Varint(decode_varint(&mut value)?),
             WireType::LengthDelimited => {
-                // The bytes come after their number.
+                // Skip the length prefix.
                 decode_varint(&mut value)?;
                 Value::Bytes(value)
             }
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_come_in_their_order_with_their_values() {
+    fn fields_are_read_in_wire_order() {
         let bytes = [
             0x08, 0x96, 0x01, 0x12, 0x02, b'o', b'k', 0x1d, 1, 2, 3, 4, 0x08, 0x00,
         ];

@@ -52,14 +52,14 @@ pub(crate) struct File {
     pub(crate) option_dependency: Vec<String>,
 }
 
-/// `google.protobuf.FileDescriptorProto`: its name.
+/// `google.protobuf.FileDescriptorProto`, reduced to its name.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct FileName {
     #[prost(string, tag = "1")]
     pub(crate) name: String,
 }
 
-/// `google.protobuf.FileDescriptorProto`, still encoded but for the comments.
+/// `google.protobuf.FileDescriptorProto`, with only the source information decoded.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct RawFile {
     #[prost(bytes = "vec", optional, tag = "1")]
@@ -165,7 +165,7 @@ pub(crate) struct Method {
     pub(crate) options: Vec<u8>,
 }
 
-/// Declares the messages of options, in which the features have different numbers, and how their elements give these.
+/// Declares the options message of each element. The `features` field has a different number in each.
 macro_rules! options {
     ($($element:ident: $options:ident = $tag:tt,)*) => {$(
         #[doc = concat!("`google.protobuf.", stringify!($options), "`.")]
@@ -176,7 +176,7 @@ macro_rules! options {
         }
 
         impl $element {
-            /// The features that it sets itself.
+            /// Returns the features set directly on this element.
             pub(crate) fn features(&self) -> Option<FeatureSet> {
                 self.options.as_ref()?.features
             }
@@ -192,7 +192,7 @@ options! {
     EnumType: EnumOptions = "7",
 }
 
-/// `google.protobuf.FeatureSet`: those that change the code.
+/// `google.protobuf.FeatureSet`, reduced to the features that affect generated code.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct FeatureSet {
     #[prost(int32, optional, tag = "1")]

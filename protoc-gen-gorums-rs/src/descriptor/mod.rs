@@ -1,4 +1,4 @@
-//! The descriptors of the `.proto` files, with which every run begins.
+//! Decodes and traverses file descriptors, the generator's input.
 
 mod comments;
 mod element;

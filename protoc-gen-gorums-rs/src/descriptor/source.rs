@@ -9,9 +9,9 @@ use crate::problem::Problem;
 /// One `.proto` file, from its descriptor.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
-    /// The parts that `prost_types` knows.
+    /// The fields that `prost_types` decodes.
     pub(crate) proto: FileDescriptorProto,
-    /// The parts that it does not know.
+    /// The fields that `prost_types` drops.
     pub(crate) mirror: mirror::File,
 }
 
@@ -32,12 +32,12 @@ impl Source {
         self.proto.package()
     }
 
-    /// The file as an element, from which one gets to all others.
+    /// Returns the root of the file's element tree.
     pub(crate) fn element(&self) -> Element<'_, FileDescriptorProto> {
         Element::file(&self.proto)
     }
 
-    /// A problem of the element.
+    /// Creates a problem located at `element`.
     pub(crate) fn problem_of<T>(
         &self,
         element: &Element<'_, T>,
@@ -46,14 +46,14 @@ impl Source {
         self.problem(&element.path, &element.full_name, text)
     }
 
-    /// A problem of the element at this path in the descriptor.
+    /// Creates a problem at a source location path.
     pub(crate) fn problem(&self, path: &[i32], subject: &str, text: impl Into<String>) -> Problem {
         Problem::in_file(self.name(), text)
             .at(self.line(path))
             .about(subject)
     }
 
-    /// The line of the element at this path in the descriptor.
+    /// Returns the line number of a source location path.
     pub(crate) fn line(&self, path: &[i32]) -> Option<u32> {
         let info = self.proto.source_code_info.as_ref()?;
         let location = info
@@ -65,7 +65,7 @@ impl Source {
     }
 }
 
-/// `name` in the scope, which is empty for a file without a package.
+/// Joins `scope` and `name` with a dot. The scope is empty in a file without a package.
 pub(crate) fn qualified(scope: &str, name: &str) -> String {
     if scope.is_empty() {
         name.to_owned()

@@ -1,4 +1,4 @@
-//! The files of a run.
+//! The set of input files.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -11,7 +11,7 @@ use crate::reachable::reachable;
 use prost::{DecodeError, Message};
 use prost_types::FileDescriptorProto;
 
-/// The files of a run, imports before the files that import them.
+/// The input files, in dependency order.
 #[derive(Debug)]
 pub(crate) struct Sources {
     files: Vec<Source>,
@@ -32,10 +32,10 @@ impl Sources {
                 Err(error) => problems.push(match mirror::FileName::decode(bytes.as_ref()) {
                     Ok(file) if !file.name.is_empty() => Problem::in_file(
                         file.name,
-                        format!("its descriptor cannot be read: {error}; save the file in UTF-8, and use the output of protoc"),
+                        format!("invalid descriptor: {error}; save the file as UTF-8 and recompile it with protoc"),
                     ),
                     _ => Problem::new(format!(
-                        "the descriptor of file {} of {} cannot be read: {error}; use the output of protoc",
+                        "the descriptor of file {} of {} cannot be read: {error}; regenerate the descriptors with protoc",
                         index + 1,
                         files.len(),
                     )),
@@ -51,7 +51,7 @@ impl Sources {
             .map(|name| {
                 Problem::in_file(
                     name,
-                    "there is no descriptor of this file; pass it with all its imports",
+                    "missing descriptor; pass the descriptors of this file and all its imports",
                 )
             })
             .collect();
@@ -66,10 +66,10 @@ impl Sources {
         self.files.iter()
     }
 
-    /// The packages to generate, by name. Each has all its files, sorted by name: a package is one Rust module, and a
-    /// part of it would not compile.
+    /// Returns the packages to generate, each with all its known files sorted by name. A package is one Rust module, so
+    /// it cannot be generated in part.
     ///
-    /// With `compile_well_known_types`, they include the well-known types that the packages import.
+    /// With `compile_well_known_types`, the result includes the imported well-known types.
     pub(crate) fn packages(&self, parameters: &Parameters) -> BTreeMap<&str, Vec<&Source>> {
         let mut packages = BTreeMap::<&str, Vec<&Source>>::new();
         let wanted: HashSet<&str> = self
@@ -97,8 +97,8 @@ impl Sources {
         packages
     }
 
-    /// The files of well-known types that the `files` need: those that they import, and those to generate. Files that
-    /// only `gorums.proto` imports do not count.
+    /// Returns the `google.protobuf` files that were requested or that `files` import. Imports of `gorums.proto` do not
+    /// count.
     fn well_known(&self, files: &[&Source]) -> Vec<&Source> {
         let options = self.files.iter().filter(|file| file.package() == "gorums");
         let imported = self.imported(files.iter().copied());
@@ -111,7 +111,7 @@ impl Sources {
             .collect()
     }
 
-    /// The names of all files that the files import, except through `gorums.proto`.
+    /// Returns the transitive imports of `files`, without following `gorums.proto`.
     fn imported<'a>(&'a self, files: impl Iterator<Item = &'a Source>) -> HashSet<&'a str> {
         let by_name: HashMap<&str, &Source> =
             self.files.iter().map(|file| (file.name(), file)).collect();
@@ -128,12 +128,12 @@ impl Sources {
 /// The package of the well-known types.
 const WELL_KNOWN: &str = "google.protobuf";
 
-/// Splits an encoded `google.protobuf.FileDescriptorSet` into the descriptors of its files, for
-/// [`generate`](crate::generate). Comments in Latin-1, which protoc passes on, become UTF-8.
+/// Splits an encoded `google.protobuf.FileDescriptorSet` into encoded file descriptors for
+/// [`generate`](crate::generate). Latin-1 comments are converted to UTF-8.
 ///
 /// # Errors
 ///
-/// When the bytes are not a file descriptor set.
+/// Returns an error if `set` is not a valid file descriptor set.
 pub fn split_descriptor_set(set: &[u8]) -> Result<Vec<Vec<u8>>, DecodeError> {
     let files = mirror::FileSet::decode(set)?.file.into_iter();
     let in_utf8 = |file: Vec<u8>| match FileDescriptorProto::decode(&*file) {
@@ -149,7 +149,7 @@ mod tests {
     use crate::testing::{file, sources};
 
     #[test]
-    fn a_package_is_generated_whole_and_others_are_not() {
+    fn requested_packages_include_all_their_files() {
         let files = [
             file("a.proto", "one", &[]),
             file("b.proto", "two", &[]),
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn googles_package_and_our_own_are_not_generated() {
+    fn google_protobuf_and_gorums_are_skipped() {
         let files = [
             file("a.proto", "google.protobuf", &[]),
             file("gorums.proto", "gorums", &[]),
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn well_known_types_are_generated_with_those_that_import_them() {
+    fn imported_well_known_types_are_generated() {
         let files = [
             file("any.proto", "google.protobuf", &[]),
             file("type.proto", "google.protobuf", &["any.proto"]),
@@ -198,13 +198,13 @@ mod tests {
     }
 
     #[test]
-    fn every_file_without_a_descriptor_is_a_problem() {
+    fn missing_and_malformed_descriptors_are_reported() {
         let wanted = ["a.proto".to_owned(), "b.proto".to_owned()];
         let problems =
             Sources::decode(&[file("a.proto", "", &[]).encode_to_vec()], &wanted).unwrap_err();
         assert_eq!(
             problems.to_string(),
-            "b.proto: there is no descriptor of this file; pass it with all its imports"
+            "b.proto: missing descriptor; pass the descriptors of this file and all its imports"
         );
         let problems = Sources::decode(&[[0xff]], &[]).unwrap_err();
         assert!(
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_descriptor_set_is_its_files() {
+    fn descriptor_set_splits_into_files() {
         let files = [file("a.proto", "one", &[]), file("b.proto", "two", &[])];
         let files = files.map(|file| file.encode_to_vec()).to_vec();
         let set = mirror::FileSet {

@@ -13,9 +13,9 @@ use super::{Deprecated, Docs, markdown};
 use crate::descriptor::Element;
 use crate::parameters::any_matches;
 
-/// Gives every element of the file a location, and every item of Rust code a placeholder for its comment in `docs`.
+/// Adds a source location for every element. Comments are moved to `docs` and replaced with placeholders.
 ///
-/// Services and methods without a comment get none here: their code has documentation of its own.
+/// Services and methods get no default comment here, because `emit` writes their documentation.
 pub(crate) fn complete(
     file: &mut FileDescriptorProto,
     disabled: &[String],
@@ -64,7 +64,7 @@ struct Completion<'a> {
 }
 
 impl Completion<'_> {
-    /// Adds the location of the element: with its comment, or else with `words`, and with the attributes after them.
+    /// Records the element's comment and `attributes`. `words` is the fallback for an element without a comment.
     fn document<T>(
         &mut self,
         element: &Element<'_, T>,
@@ -95,7 +95,7 @@ impl Completion<'_> {
         self.done.push(location);
     }
 
-    /// The attributes for the message, or for a oneof of it, with these fields.
+    /// Returns the deprecation attributes for a message or oneof with these fields.
     fn attributes<'m>(
         &self,
         message: &DescriptorProto,
@@ -114,7 +114,7 @@ impl Completion<'_> {
         let fields = &message.proto.field;
         let mut attributes = self.attributes(message.proto, name, fields);
         if fields.iter().any(|field| field.name() == "len") {
-            // prost derives functions with the names of fields.
+            // prost may derive an accessor named `len`.
             attributes.push("#[allow(clippy::len_without_is_empty)]");
         }
         self.document(message, &format!("Message `{name}`."), attributes);

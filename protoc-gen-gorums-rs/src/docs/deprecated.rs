@@ -32,12 +32,12 @@ impl Deprecated {
         Self { names }
     }
 
-    /// Whether the type with this full name, with a leading dot, is deprecated.
+    /// Returns whether a type is deprecated. `full_name` has a leading dot.
     pub(crate) fn contains(&self, full_name: &str) -> bool {
         self.names.contains(full_name)
     }
 
-    /// Whether a field of the message has a deprecated type, directly or as a value of a map.
+    /// Returns whether any of `fields` has a deprecated type or map value type.
     pub(super) fn has_field<'a>(
         &self,
         message: &DescriptorProto,

@@ -1,8 +1,8 @@
-//! Escapes text that its author did not mean as markup.
+//! Escapes accidental Markdown.
 
-/// The prose without HTML and without links to Rust items, and with angle brackets around bare URLs.
+/// Escapes HTML tags and intra-doc links, and wraps bare URLs in angle brackets.
 ///
-/// Code, links to URLs and text that is already escaped stay as they are.
+/// Code spans, URL links and existing escapes are preserved.
 pub(super) fn escape(prose: &str) -> String {
     let mut escaped = String::with_capacity(prose.len());
     let mut rest = prose;
@@ -45,7 +45,7 @@ fn is_markup(letter: char, after: &str) -> bool {
     }
 }
 
-/// The length of the code span at the beginning of the text, or of its marks if nothing ends it.
+/// Returns the length of the leading code span, or of its opening backticks if it is unclosed.
 fn code_span(text: &str) -> usize {
     let count = |text: &str| text.len() - text.trim_start_matches('`').len();
     let marks = count(text);
@@ -61,7 +61,7 @@ fn code_span(text: &str) -> usize {
     marks
 }
 
-/// The length of the URL that begins the text, without punctuation after it, or 0.
+/// Returns the length of the leading URL without trailing punctuation, or 0.
 fn bare_url(text: &str) -> usize {
     if !is_url(text) {
         return 0;
@@ -73,7 +73,7 @@ fn bare_url(text: &str) -> usize {
     if is_url(url) { url.len() } else { 0 }
 }
 
-/// The length of the `[text](https://...)` that begins the text, or 0.
+/// Returns the length of a leading `[text](https://...)`, or 0.
 fn url_link(text: &str) -> usize {
     let Some(end) = text.find(')') else { return 0 };
     let link = &text[..=end];
@@ -83,7 +83,7 @@ fn url_link(text: &str) -> usize {
     }
 }
 
-/// The length of the `<https://...>` that begins the text, or 0.
+/// Returns the length of a leading `<https://...>`, or 0.
 fn bracketed_url(text: &str) -> usize {
     match text.find('>') {
         Some(end) if is_url(&text[1..end]) && !text[..end].contains(char::is_whitespace) => end + 1,
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn angle_brackets_are_no_html() {
+    fn html_tags_are_escaped() {
         assert_eq!(
             escape("map<string, int> and 1 < 2"),
             "map\\<string, int> and 1 < 2"
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn square_brackets_are_no_links_to_items() {
+    fn intra_doc_links_are_escaped() {
         assert_eq!(
             escape("[a], [b][] and [c](d)"),
             "\\[a\\], \\[b\\]\\[\\] and \\[c\\](d)"
@@ -125,13 +125,13 @@ mod tests {
     }
 
     #[test]
-    fn code_and_escapes_stay() {
+    fn code_spans_and_escapes_are_preserved() {
         assert_eq!(escape("`a<b>` and ``c`<d>``"), "`a<b>` and ``c`<d>``");
         assert_eq!(escape("\\<a> \\[b\\]"), "\\<a> \\[b\\]");
     }
 
     #[test]
-    fn code_ends_with_as_many_marks_as_it_begins_with() {
+    fn code_spans_need_matching_backticks() {
         assert_eq!(escape("` <a>"), "` \\<a>");
         assert_eq!(escape("`a``<b>`[c]"), "`a``<b>`\\[c\\]");
         assert_eq!(escape("`` `<a>"), "`` `\\<a>");
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn bare_urls_are_links_without_the_punctuation_after_them() {
+    fn bare_urls_exclude_trailing_punctuation() {
         assert_eq!(
             escape("See https://a.b/c_d, (http://e)."),
             "See <https://a.b/c_d>, (<http://e>)."
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn any_letters_are_kept() {
+    fn non_ascii_text_is_preserved() {
         assert_eq!(escape("größer \\"), "größer \\");
     }
 }

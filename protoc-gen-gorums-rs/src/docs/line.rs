@@ -1,7 +1,6 @@
 //! Classifies single lines of a comment.
 
-/// The line without control characters and without characters that change the direction of text, neither of which rustc
-/// accepts in comments. Tabs, which clippy denies, become spaces.
+/// Removes control and bidirectional override characters, which rustc rejects in comments, and expands tabs for clippy.
 pub(super) fn printable(line: &str) -> String {
     let mut printable = String::with_capacity(line.len());
     for letter in line.chars() {
@@ -15,7 +14,7 @@ pub(super) fn printable(line: &str) -> String {
     printable
 }
 
-/// The marks of the fence, if the text begins a fenced block of code.
+/// Returns the fence if `text` opens a fenced code block.
 pub(super) fn fence(text: &str) -> Option<&str> {
     let mark = text.chars().next().filter(|c| "`~".contains(*c))?;
     let language = text.trim_start_matches(mark);
@@ -24,12 +23,12 @@ pub(super) fn fence(text: &str) -> Option<&str> {
     is_fence.then_some(fence)
 }
 
-/// Whether the text ends a block of code that began with the fence.
+/// Returns whether `text` closes a code block opened by `fence`.
 pub(super) fn closes(text: &str, fence: &str) -> bool {
     text.starts_with(fence) && text.trim_start_matches(&fence[..1]).is_empty()
 }
 
-/// The width of the mark, if the text is an item of a list.
+/// Returns the width of the list marker if `text` is a list item.
 pub(super) fn item_width(text: &str) -> Option<usize> {
     if ["- ", "* ", "+ "].iter().any(|mark| text.starts_with(mark)) {
         return Some(2);
@@ -42,13 +41,13 @@ pub(super) fn item_width(text: &str) -> Option<usize> {
     numbered.then_some(digits + 2)
 }
 
-/// Whether an item may follow a paragraph as the first one of a list.
+/// Returns whether `item` can interrupt a paragraph to start a list.
 pub(super) fn begins_list(item: &str) -> bool {
     let number = item.split_once(['.', ')']).map(|(number, _)| number);
     !item.starts_with(|c: char| c.is_ascii_digit()) || number == Some("1")
 }
 
-/// Whether the text is a horizontal rule, or the underline of a heading.
+/// Returns whether `text` is a horizontal rule or a heading underline.
 pub(super) fn is_rule(text: &str) -> bool {
     let marks = text.replace(' ', "");
     marks.len() >= 3
@@ -57,7 +56,7 @@ pub(super) fn is_rule(text: &str) -> bool {
             .any(|mark| is_made_of(&marks, mark))
 }
 
-/// Whether the text is the delimiter row of a table.
+/// Returns whether `text` is the delimiter row of a table.
 fn is_delimiter_row(text: &str) -> bool {
     text.contains('-')
         && text.contains(['|', ':'])
@@ -73,8 +72,7 @@ pub(super) fn is_heading(text: &str) -> bool {
     (1..=6).contains(&(text.len() - rest.len())) && (rest.is_empty() || rest.starts_with(' '))
 }
 
-/// Escapes marks that would make the line a quotation, a heading, a table or an item. Those would also affect the lines
-/// after it, and the code in them.
+/// Escapes a leading block quote, heading, table or list marker, which would change how the following lines parse.
 pub(super) fn protect(text: &str) -> String {
     if text.starts_with('>') || text == "--" || is_delimiter_row(text) || is_made_of(text, '=') {
         return format!("\\{text}");
@@ -94,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fences_have_three_marks_and_no_marks_after_them() {
+    fn fences_follow_commonmark() {
         assert_eq!(fence("```rust"), Some("```"));
         assert_eq!(fence("~~~~ `a`"), Some("~~~~"));
         for text in ["``", "``` a `", "a ```", ""] {
@@ -104,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_take_a_line_apart_is_protected() {
+    fn block_markers_are_escaped() {
         for (text, expected) in [
             ("> a", "\\> a"),
             ("- a", "\\- a"),

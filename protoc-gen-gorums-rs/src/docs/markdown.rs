@@ -1,14 +1,14 @@
-//! Makes a proto's comments into documentation that rustdoc and clippy accept.
+//! Converts proto comments to Markdown that rustdoc and clippy accept.
 //!
-//! Authors of protos do not write for rustdoc. It would compile their indented text as doctests, and take their
-//! brackets for HTML or links. Code stays as it is, whatever its language.
+//! Without this, rustdoc would compile indented text as doctests and parse brackets as HTML or links. The content of
+//! code blocks is preserved.
 
 use super::escape::escape;
 use super::line::{
     begins_list, closes, fence, is_heading, is_rule, item_width, printable, protect,
 };
 
-/// The comment's lines, without anything that rustdoc would misread.
+/// Returns the lines of `comment`, sanitized for rustdoc.
 pub(super) fn clean(comment: &str) -> Vec<String> {
     let mut cleaner = Cleaner::default();
     for line in comment.lines() {
@@ -21,7 +21,7 @@ pub(super) fn clean(comment: &str) -> Vec<String> {
 #[derive(Default)]
 struct Cleaner {
     lines: Vec<String>,
-    /// The columns in which the text of the open list items begins, from the outermost item on.
+    /// The content column of each open list item, outermost first.
     items: Vec<usize>,
     block: Block,
 }
@@ -29,12 +29,12 @@ struct Cleaner {
 /// The block that the previous line belongs to.
 #[derive(Clone, Default, PartialEq)]
 enum Block {
-    /// No block that the next line could continue.
+    /// No block is open.
     #[default]
     None,
-    /// A paragraph, possibly within an item, that begins with this line of the output.
+    /// A paragraph that begins at output line `start`.
     Paragraph { start: usize },
-    /// Indented code that begins with this line of the output. This many spaces are removed from each line.
+    /// Indented code that begins at output line `start`. `indent` spaces are removed from each line.
     Code { start: usize, indent: usize },
     /// A fenced block with this indentation.
     Fence { fence: String, indent: usize },
@@ -77,7 +77,7 @@ impl Cleaner {
         self.block_line(line, text, indent);
     }
 
-    /// A line that is neither empty nor in a block of code.
+    /// Handles a non-empty line outside a code block.
     fn block_line(&mut self, line: &str, text: &str, indent: usize) {
         let depth = self.items.partition_point(|column| *column <= indent);
         let base = depth.checked_sub(1).map_or(0, |last| self.items[last]);
@@ -129,7 +129,7 @@ impl Cleaner {
         }
     }
 
-    /// An item with this indentation within its parent item. Its text was indented by `text_indent`.
+    /// Opens a list item. `indent` is relative to the parent item, and `text_indent` is the original content column.
     fn item(&mut self, mark: &str, text: &str, indent: usize, text_indent: usize) {
         // A larger margin would make it code.
         let margin = self.column() + indent.min(3);
@@ -173,7 +173,7 @@ impl Cleaner {
     fn end_block(&mut self) {
         match std::mem::take(&mut self.block) {
             Block::None | Block::Fence { .. } => {}
-            // Code and links may go on in the next line.
+            // Code spans and links can cross lines, so escape the paragraph as a whole.
             Block::Paragraph { start } => {
                 let text = escape(&self.lines.split_off(start).join("\n"));
                 self.lines.extend(text.lines().map(str::to_owned));
@@ -195,7 +195,7 @@ impl Cleaner {
         }
     }
 
-    /// The column in which the text of the innermost open item begins.
+    /// Returns the content column of the innermost open list item.
     fn column(&self) -> usize {
         self.items.last().copied().unwrap_or(0)
     }
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn prose_stays_as_it_is() {
+    fn prose_is_unchanged() {
         check(
             " One line,\n and another.\n\n A second paragraph.\n",
             "One line,\nand another.\n\nA second paragraph.",
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_without_a_space_get_one_and_outer_blanks_go() {
+    fn surrounding_blank_lines_are_trimmed() {
         check("\nno space\n\n\n", "no space");
         check("\n \n", "");
     }
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_of_code_stays_as_it_is() {
+    fn code_content_is_unchanged() {
         check(
             " ```\n a[0] < https://a.b\n   ~~~\n ```",
             "```text\na[0] < https://a.b\n  ~~~\n```",
@@ -320,12 +320,12 @@ mod tests {
     }
 
     #[test]
-    fn quotations_are_text() {
+    fn block_quotes_are_escaped() {
         check(" > ```\n > x\n > ```", "\\> ```\n\\> x\n\\> ```");
     }
 
     #[test]
-    fn tables_are_text() {
+    fn tables_are_escaped() {
         check(
             " | `a[0] | b[0]` |\n |---|---|",
             "| `a[0] | b[0]` |\n\\|---|---|",
@@ -333,14 +333,14 @@ mod tests {
     }
 
     #[test]
-    fn what_rustc_refuses_in_comments_is_left_out() {
+    fn control_characters_are_removed() {
         check(" a\rb\x0bc\0d", "a b c d");
         check(" a\u{202e}b\u{2066}c", "abc");
         check(" a\tb", "a    b");
     }
 
     #[test]
-    fn no_comment_gives_code_to_compile_or_html_or_links_to_items() {
+    fn random_comments_yield_no_doctests_html_or_intra_doc_links() {
         const PARTS: [&str; 40] = [
             "a",
             "a[0]",

@@ -1,6 +1,6 @@
-//! Documentation of the generated code: the proto's comments, and a line for items without one.
+//! Doc comments for generated items: the proto's comment, or a default.
 //!
-//! prost-build changes comments, including the code in them. It gets [placeholders](Docs) instead.
+//! prost-build rewrites comments, including code blocks, so it only receives [placeholders](Docs).
 
 mod complete;
 mod deprecated;

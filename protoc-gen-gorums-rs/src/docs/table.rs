@@ -1,6 +1,6 @@
-//! The documentation that placeholders stand for.
+//! Maps placeholders to documentation.
 
-/// The documentation of all elements of a run. Generated code has placeholders for it until it is filled in.
+/// The documentation of all elements, indexed by placeholder.
 #[derive(Debug, Default)]
 pub(crate) struct Docs {
     texts: Vec<Text>,
@@ -13,17 +13,17 @@ struct Text {
     attributes: Vec<&'static str>,
 }
 
-/// The beginning of a placeholder; its number follows.
+/// The prefix of a placeholder, followed by its index.
 const PLACEHOLDER: &str = "gorums documentation ";
 
 impl Docs {
-    /// Stores the lines of an element's documentation and the attributes after them. Returns their placeholder.
+    /// Stores an element's documentation and attributes, and returns their placeholder.
     pub(super) fn add(&mut self, lines: Vec<String>, attributes: Vec<&'static str>) -> String {
         self.texts.push(Text { lines, attributes });
         format!("{PLACEHOLDER}{}", self.texts.len() - 1)
     }
 
-    /// The lines whose placeholder the text is; `None` if it is something else.
+    /// Returns the documentation for `text`, or `None` if it is not a placeholder.
     pub(crate) fn lines(&self, text: &str) -> Option<&[String]> {
         self.text(text).map(|text| text.lines.as_slice())
     }
@@ -33,7 +33,7 @@ impl Docs {
         self.texts.get(number.parse::<usize>().ok()?)
     }
 
-    /// Replaces each placeholder in the code, a doc comment of its own, by the documentation.
+    /// Replaces each placeholder comment in `code` with its documentation.
     pub(crate) fn fill(&self, code: &str) -> String {
         let mut filled = String::with_capacity(code.len() * 2);
         for line in code.lines() {
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn other_comments_are_no_placeholders() {
+    fn unknown_placeholders_are_ignored() {
         let docs = Docs::default();
         for text in ["gorums documentation 0", "gorums documentation x", "text"] {
             assert_eq!(docs.lines(text), None);

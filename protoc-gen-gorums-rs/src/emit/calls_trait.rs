@@ -1,4 +1,4 @@
-//! The trait of a service's calls, for code that is tested without replicas.
+//! Emits `{Service}Calls`, the trait for mocking a service.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
@@ -8,7 +8,7 @@ use super::gorums::Names;
 use super::service_code::{MethodCode, ServiceCode};
 use crate::model::Form;
 
-/// The trait of the service's calls, and its implementation by a configuration. Empty for a service without calls.
+/// Emits the trait and its implementation for the configuration type. Returns `None` if the service has no calls.
 pub(super) fn calls_trait(service: &ServiceCode<'_>, names: &Names) -> Option<TokenStream> {
     let calls = service.methods.iter();
     let calls: Vec<Call> = calls.filter_map(|code| Call::new(code, names)).collect();
@@ -23,12 +23,12 @@ pub(super) fn calls_trait(service: &ServiceCode<'_>, names: &Names) -> Option<To
     } = names;
     let doc = doc(&[
         &format!(
-            "The calls of the service `{}`, to be implemented by mocks: code that is generic over it is",
+            "The calls of the `{}` service as a trait.",
             service.service.full_name
         ),
-        "tested without replicas.",
+        "Code that is generic over it can be tested with a mock instead of replicas.",
         "",
-        "A mock implements the functions that its test needs. The others panic.",
+        "A mock only needs to implement the methods that a test calls. The default implementations panic.",
     ]);
     let with_options = format!("{name}::with_options");
     let declared = calls.iter().map(|call| {
@@ -53,7 +53,7 @@ pub(super) fn calls_trait(service: &ServiceCode<'_>, names: &Names) -> Option<To
         #doc
         #[allow(unused_variables)]
         pub trait #name: Send + Sync {
-            /// The same service, with `options` for each call made through the returned value.
+            /// Returns a handle that uses `options` for every call.
             fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
             where
                 Self: Sized,
@@ -80,25 +80,26 @@ struct Call {
     doc: TokenStream,
     deprecated: Option<TokenStream>,
     signature: TokenStream,
-    /// Its body in the trait.
+    /// The default body in the trait.
     default: TokenStream,
-    /// Its body in the implementation by a configuration.
+    /// The body in the configuration's implementation.
     body: TokenStream,
 }
 
 impl Call {
-    /// The function for the method; `None` for one that is called through tonic's client.
+    /// Builds the trait function for a method. Returns `None` for a streaming RPC to one node.
     fn new(code: &MethodCode<'_>, names: &Names) -> Option<Self> {
         let MethodCode { reply, output, .. } = code;
         let form = code.method.form();
         let to_node = matches!(form, Form::Node | Form::Unicast);
-        let (of, function) = match to_node {
-            true => (&names.node, names.node_function(code)),
-            false => (&names.configuration, names.configuration_function(code)),
+        let (of, function) = if to_node {
+            (&names.node, names.node_function(code))
+        } else {
+            (&names.configuration, names.configuration_function(code))
         };
         let link = function.strip_prefix("r#").unwrap_or(&function);
         let not_mocked = format!("{}::{link}", names.calls);
-        let line = format!("Makes the call [`{of}::{link}`]");
+        let line = format!("Calls [`{of}::{link}`]");
         let function = format_ident!("{function}");
 
         let (arguments, passed) = code.arguments();
@@ -134,7 +135,7 @@ impl Call {
                 quote!(std::future::IntoFuture::into_future(#call)),
             ),
             Form::Aggregate(_) => (
-                ", for the replies that `aggregation` wants.",
+                " and collects replies until `aggregation` is satisfied.",
                 quote!(#arguments aggregation: gorums_runtime::calls::Aggregation,),
                 future(
                     quote!(Result<gorums_runtime::Replies<#reply>, gorums_runtime::errors::QuorumCallError>),

@@ -1,4 +1,4 @@
-//! The type of a service on a configuration of nodes.
+//! Emits `{Service}Configuration`, the client for a set of nodes.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
@@ -9,16 +9,15 @@ use super::service_code::{MethodCode, ServiceCode};
 use crate::model::{Form, Start};
 
 /// The documentation of a call that is sent without being awaited.
-pub(super) const SENT: &str = "The call has been sent when this returns.";
+pub(super) const SENT: &str = "The call starts immediately, without being awaited.";
 
 /// The documentation of a multicast that takes a stream.
-const ON_ONE_STREAM: &str =
-    "Each node is sent all calls of this method on one stream, in their order.";
+const ON_ONE_STREAM: &str = "Each node receives all calls of this method in order on one stream.";
 
-/// The service on a configuration: generic over the quorum spec when there is one.
+/// Emits the configuration type. It is generic over the quorum spec if the service has quorum functions.
 pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     let type_doc = doc(&[format!(
-        "The service `{}` on a configuration of nodes.",
+        "A client that calls the `{}` service on a set of nodes.",
         service.service.full_name
     )]);
     let name = &names.configuration;
@@ -32,7 +31,7 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
             pub struct #name(gorums_runtime::codegen::Caller<()>);
 
             impl #name {
-                /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+                /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
                 pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
                     Self(gorums_runtime::codegen::Caller::new(members, ()))
                 }
@@ -46,7 +45,7 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
 
     let name_text = name.to_string();
     let spec_doc = doc(&[format!(
-        "The same service, with the calls that `spec` decides: a [`{}`].",
+        "Returns a client that uses the quorum functions of `spec`, which implements [`{}`].",
         names.quorum_spec
     )]);
     quote! {
@@ -66,8 +65,8 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
         }
 
         impl #name {
-            /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-            /// quorum function decides need [`with_spec`](Self::with_spec).
+            /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+            /// with a quorum function also require [`with_spec`](Self::with_spec).
             pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
                 Self(gorums_runtime::codegen::Caller::new(members, ()))
             }
@@ -79,7 +78,7 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
                 #name(self.0.with_spec(spec))
             }
 
-            /// The quorum functions.
+            /// Returns the quorum spec.
             pub fn spec(&self) -> &Q {
                 self.0.spec()
             }
@@ -91,25 +90,25 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
     }
 }
 
-/// The functions that every such type has, whatever the service's methods.
+/// Emits the functions that all configuration types share.
 fn common(names: &Names) -> TokenStream {
     let node = &names.node;
     quote! {
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -117,14 +116,14 @@ fn common(names: &Names) -> TokenStream {
             self.0.node(id).map(#node)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = #node> + '_ {
             self.0.nodes().map(#node)
         }
     }
 }
 
-/// The function that calls the method on all nodes; `None` for a method that is called on one.
+/// Emits the function that calls a method on all nodes. Returns `None` for single-node methods.
 fn call(code: &MethodCode<'_>, names: &Names) -> Option<TokenStream> {
     let MethodCode { marker, output, .. } = code;
     let (returned, call, start) = match code.method.form() {
@@ -160,16 +159,17 @@ fn call(code: &MethodCode<'_>, names: &Names) -> Option<TokenStream> {
     let function = names.configuration_function(code);
     let doc = function_doc(code, lines(code, names), &function);
     let function = format_ident!("{function}");
-    // On the function instead of the `impl`, so that rustc says what `with_spec` is for if there is no spec.
+    // With the bound on the function instead of the `impl`, rustc shows our `with_spec` hint if the spec is missing.
     let quorum_spec = &names.quorum_spec;
     let needs_spec = code
         .method
         .has_quorum_function()
         .then(|| quote!(where Q: #quorum_spec,));
     let (arguments, passed) = code.arguments();
-    let constructor = match code.method.per_node_arg {
-        true => quote!(per_node),
-        false => quote!(new),
+    let constructor = if code.method.per_node_arg {
+        quote!(per_node)
+    } else {
+        quote!(new)
     };
     Some(quote! {
         #doc
@@ -181,26 +181,29 @@ fn call(code: &MethodCode<'_>, names: &Names) -> Option<TokenStream> {
     })
 }
 
-/// The lines that document the function: the proto's comment, or a default.
+/// Returns the function's documentation: the proto's comment, or a default.
 fn lines(code: &MethodCode<'_>, names: &Names) -> Vec<String> {
     let quorum_function = format!("[`{}::{}`]", names.quorum_spec, code.quorum_function());
-    let (who_decides, sent) = match code.method.form() {
-        Form::Multicast => ("nobody waits for replies".to_owned(), Some(SENT)),
+    let (outcome, sent) = match code.method.form() {
+        Form::Multicast => ("there are no replies".to_owned(), Some(SENT)),
         Form::Aggregate(start) => (
-            "the caller says how to aggregate the replies".to_owned(),
+            "the caller chooses how to aggregate the replies".to_owned(),
             (start == Start::Made).then_some(
-                "The call is sent as soon as the returned value is told how to aggregate the replies.",
+                "The call starts as soon as you choose an aggregation, without being awaited.",
             ),
         ),
-        Form::Correctable => (format!("{quorum_function} gives the levels"), Some(SENT)),
-        Form::Quorum(Start::Made) => (format!("{quorum_function} decides"), Some(SENT)),
-        _ => (format!("{quorum_function} decides"), None),
+        Form::Correctable => (
+            format!("{quorum_function} computes each result and its level"),
+            Some(SENT),
+        ),
+        Form::Quorum(Start::Made) => (format!("{quorum_function} computes the result"), Some(SENT)),
+        _ => (format!("{quorum_function} computes the result"), None),
     };
-    let default = format!("Calls `{}` on every node; {who_decides}.", code.full_name);
+    let default = format!("Calls `{}` on every node; {outcome}.", code.full_name);
     let per_node = code
         .method
         .per_node_arg
-        .then_some("`per_node` gives each node its own request, or none to skip the node.");
+        .then_some("`per_node` returns the request for each node, or `None` to skip the node.");
     let stream = code.method.shape.client_stream.then_some(ON_ONE_STREAM);
     code.documentation(default, [sent, stream, per_node].into_iter().flatten())
 }

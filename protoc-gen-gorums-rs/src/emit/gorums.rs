@@ -1,4 +1,4 @@
-//! The module of a service's quorum calls, node calls and replicas.
+//! Emits the `{service}_gorums` module.
 
 use proc_macro2::{Ident, TokenStream};
 use quote::{format_ident, quote};
@@ -9,8 +9,7 @@ use super::{calls_trait, configuration, doc, lints, methods, node, quorum_spec, 
 use crate::names;
 use crate::parameters::Parameters;
 
-/// Functions of a service's configuration type, and of traits of the prelude. A method's function with such a name
-/// would be hidden by them.
+/// Names taken by the configuration type's own functions and by prelude traits.
 const CONFIGURATION_FUNCTIONS: [&str; 10] = [
     "clone",
     "configuration",
@@ -24,7 +23,7 @@ const CONFIGURATION_FUNCTIONS: [&str; 10] = [
     "with_spec",
 ];
 
-/// Functions of a service's node type, and of such traits.
+/// Names taken by the node type's own functions and by prelude traits.
 const NODE_FUNCTIONS: [&str; 8] = [
     "as_node",
     "client",
@@ -36,19 +35,19 @@ const NODE_FUNCTIONS: [&str; 8] = [
     "with_options",
 ];
 
-/// The names in the module.
+/// The names of the module's types and traits.
 #[derive(Debug)]
 pub(super) struct Names {
     pub(super) quorum_spec: Ident,
     pub(super) configuration: Ident,
     pub(super) node: Ident,
-    /// The trait of its calls.
+    /// The trait for mocks.
     pub(super) calls: Ident,
-    /// The trait of its replicas.
+    /// The trait that replicas implement.
     pub(super) replica: Ident,
-    /// The service as a type.
+    /// The service's marker type.
     pub(super) service: Ident,
-    /// A replica as a service of a server.
+    /// The adapter that adds a replica to a server.
     pub(super) replica_server: Ident,
 }
 
@@ -66,18 +65,18 @@ impl Names {
         }
     }
 
-    /// The name of the method's function on a configuration.
+    /// Returns the method's name on the configuration type.
     pub(super) fn configuration_function(&self, code: &MethodCode<'_>) -> String {
         names::avoid(&code.function, &CONFIGURATION_FUNCTIONS)
     }
 
-    /// The name of the method's function on a node.
+    /// Returns the method's name on the node type.
     pub(super) fn node_function(&self, code: &MethodCode<'_>) -> String {
         names::avoid(&code.function, &NODE_FUNCTIONS)
     }
 }
 
-/// The module of the service's quorum calls and node calls.
+/// Emits the module with the service's clients, traits and marker types.
 pub(crate) fn module(
     service: &ServiceCode<'_>,
     parameters: &Parameters,
@@ -85,7 +84,7 @@ pub(crate) fn module(
     let names = Names::new(service);
     let module = format_ident!("{}", service.service.gorums_module());
     let mut lines = vec![format!(
-        "Quorum calls and node calls of the service `{}`.",
+        "Quorum calls and single-node calls for the `{}` service.",
         service.service.full_name
     )];
     if !service.comment.is_empty() {
@@ -93,7 +92,7 @@ pub(crate) fn module(
         lines.extend(service.comment.iter().cloned());
     }
     let doc = doc::doc(&lines);
-    // A crate need not use everything that a service has.
+    // Most crates use only part of a service.
     let mut lints = vec!["dead_code"];
     lints.extend(lints::of_service(service));
     let lints = lints::paths(&lints);
@@ -127,7 +126,7 @@ pub(crate) fn module(
     })
 }
 
-/// The doc comment and attributes of the function that calls the method.
+/// Emits the doc comment and attributes of a client function.
 pub(super) fn function_doc(
     code: &MethodCode<'_>,
     mut lines: Vec<String>,
@@ -136,7 +135,7 @@ pub(super) fn function_doc(
     if function != code.function {
         lines.push(String::new());
         lines.push(format!(
-            "Its name has an underscore because `{}` is a function of every such type.",
+            "The name ends in an underscore because `{}` is reserved on this type.",
             code.function
         ));
     }

@@ -1,10 +1,10 @@
-//! Lints that code breaks when names in a proto are unusual.
+//! Selects the lints that generated code must allow.
 
 use proc_macro2::TokenStream;
 
 use super::service_code::ServiceCode;
 
-/// Lints about the signatures of functions with certain names.
+/// Returns the lints triggered by method names such as `new` or `cmp`.
 fn function_names(service: &ServiceCode<'_>) -> Vec<&'static str> {
     let any = |is: fn(&str) -> bool| service.methods.iter().any(|method| is(&method.function));
     let mut lints = Vec::new();
@@ -17,7 +17,7 @@ fn function_names(service: &ServiceCode<'_>) -> Vec<&'static str> {
     lints
 }
 
-/// Lints that all code of the service may break.
+/// Returns the lints to allow in all of a service's modules.
 pub(super) fn of_service(service: &ServiceCode<'_>) -> Vec<&'static str> {
     let mut lints = function_names(service);
     if service.uses_deprecated {
@@ -26,13 +26,13 @@ pub(super) fn of_service(service: &ServiceCode<'_>) -> Vec<&'static str> {
     lints
 }
 
-/// Lints that tonic's server breaks.
+/// Returns the lints to allow in tonic's server module.
 pub(super) fn of_server(service: &ServiceCode<'_>) -> Vec<&'static str> {
     let mut lints = of_service(service);
     if service.methods.is_empty() {
         lints.push("clippy::match_single_binding");
     }
-    // tonic calls a type `{Method}Stream`, in the letter case of the proto.
+    // tonic names a type `{Method}Stream` without converting the method's case.
     let mut streams = service
         .methods
         .iter()
@@ -43,7 +43,7 @@ pub(super) fn of_server(service: &ServiceCode<'_>) -> Vec<&'static str> {
     lints
 }
 
-/// The lints as an attribute has them.
+/// Converts lint names to tokens for an `allow` attribute.
 pub(super) fn paths(lints: &[&str]) -> Vec<TokenStream> {
     lints.iter().filter_map(|lint| lint.parse().ok()).collect()
 }

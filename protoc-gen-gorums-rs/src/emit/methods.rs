@@ -1,4 +1,4 @@
-//! The types that stand for a service's methods.
+//! Emits a marker type for each method.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
@@ -8,7 +8,7 @@ use super::gorums::Names;
 use super::service_code::{MethodCode, ServiceCode};
 use crate::model::Form;
 
-/// The module of the types, and what they implement.
+/// Emits the `methods` module and the trait implementations of its types.
 pub(super) fn methods(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     let methods = &service.methods;
     if methods.is_empty() {
@@ -32,7 +32,7 @@ pub(super) fn methods(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
         quote!(#method #decide)
     });
     quote! {
-        /// The service's methods as types.
+        /// Marker types for the service's methods.
         pub mod methods {
             #(#types)*
         }

@@ -1,4 +1,4 @@
-//! Writes the code of a service: tonic's stubs, and ours.
+//! Emits the code for a service: tonic's stubs and the Gorums module.
 //!
 //! All code is a function of a [`ServiceCode`]: the model, with the Rust paths from prost-build.
 

@@ -1,4 +1,4 @@
-//! The type of a service on one node.
+//! Emits `{Service}Node`, the client for one node.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
@@ -9,11 +9,11 @@ use super::gorums::{Names, function_doc};
 use super::service_code::{MethodCode, ServiceCode};
 use crate::model::Form;
 
-/// The service on one node.
+/// Emits the node type and its single-node calls.
 pub(super) fn node(service: &ServiceCode<'_>, names: &Names, has_client: bool) -> TokenStream {
     let name = &names.node;
     let type_doc = doc(&[format!(
-        "The service `{}` on one node.",
+        "A client that calls the `{}` service on one node.",
         service.service.full_name
     )]);
     let client = has_client.then(|| client(service));
@@ -30,22 +30,22 @@ pub(super) fn node(service: &ServiceCode<'_>, names: &Names, has_client: bool) -
         pub struct #name(gorums_runtime::codegen::NodeCaller);
 
         impl #name {
-            /// Calls on `node`.
+            /// Creates a client for `node`.
             pub fn new(node: gorums_runtime::Node) -> Self {
                 Self(gorums_runtime::codegen::NodeCaller::new(node))
             }
 
-            /// The same node, with `options` for each call.
+            /// Returns a client that uses `options` for every call, in place of the current options.
             pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
                 Self(self.0.with_options(options))
             }
 
-            /// The node that is called.
+            /// Returns the underlying node.
             pub fn as_node(&self) -> &gorums_runtime::Node {
                 self.0.as_node()
             }
 
-            /// The node's id.
+            /// Returns the node's id.
             pub fn id(&self) -> gorums_runtime::NodeId {
                 self.0.as_node().id()
             }
@@ -61,7 +61,7 @@ fn client(service: &ServiceCode<'_>) -> TokenStream {
     let module = format_ident!("{}_client", service.service.module_stem());
     let client = format_ident!("{}Client", service.type_name);
     quote! {
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(&self) -> super::#module::#client<gorums_runtime::NodeChannel> {
             super::#module::#client::new(self.0.as_node().channel())
         }
@@ -78,7 +78,7 @@ fn call(code: &MethodCode<'_>, names: &Names) -> TokenStream {
     let function = names.node_function(code);
     let form = code.method.form();
     let default = match form {
-        Form::Unicast => format!("Sends `{full_name}` to the node, one way."),
+        Form::Unicast => format!("Sends `{full_name}` to the node without waiting for a reply."),
         Form::Upload => format!("Calls `{full_name}` on the node with a stream of requests."),
         _ => format!("Calls `{full_name}` on the node."),
     };

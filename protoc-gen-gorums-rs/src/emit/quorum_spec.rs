@@ -1,4 +1,4 @@
-//! The trait of a service's quorum functions.
+//! Emits `{Service}QuorumSpec`.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
@@ -8,7 +8,7 @@ use super::gorums::Names;
 use super::service_code::{MethodCode, ServiceCode};
 use crate::model::Form;
 
-/// The trait of the service's quorum functions.
+/// Emits the trait that declares the service's quorum functions.
 pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     let quorum_spec = &names.quorum_spec;
     let functions = service
@@ -18,11 +18,11 @@ pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStre
     let functions = functions.map(|code| function(code, names));
     let doc = doc(&[
         &format!(
-            "The quorum functions of the service `{}`.",
+            "The quorum functions of the `{}` service.",
             service.service.full_name
         ),
         "",
-        "Each is called after every reply to its call, with all replies so far in order of arrival. It returns",
+        "A quorum function runs after each reply, with all replies so far in order of arrival. It returns",
         "the result of the call, or `None` to wait for more replies.",
     ]);
     let missing = format!(
@@ -50,8 +50,8 @@ fn function(code: &MethodCode<'_>, names: &Names) -> TokenStream {
     let method = names.configuration_function(code);
     let method = method.strip_prefix("r#").unwrap_or(&method);
     let verb = match code.method.form() {
-        Form::Correctable => "Gives the levels of",
-        _ => "Decides",
+        Form::Correctable => "Computes the current result and level of",
+        _ => "Computes the result of",
     };
     let doc = doc(&[format!("{verb} [`{}::{method}`].", names.configuration)]);
     let request = code.method.shows_request().then(|| {

@@ -1,4 +1,4 @@
-//! The trait of a service's replicas, and how they are served.
+//! Emits `{Service}Replica` and its server adapter.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
@@ -7,7 +7,7 @@ use super::doc::doc;
 use super::gorums::Names;
 use super::service_code::{MethodCode, ServiceCode};
 
-/// The trait that a replica implements, and the service that it is served as.
+/// Emits the replica trait and the code that registers its handlers.
 pub(super) fn replica(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     let full_name = &service.service.full_name;
     let Names {
@@ -17,18 +17,21 @@ pub(super) fn replica(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
         ..
     } = names;
     let trait_doc = doc(&[
-        &format!("What a replica of the service `{full_name}` does with each call."),
+        &format!("The request handlers of a `{full_name}` replica."),
         "",
-        "A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.",
+        "A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.",
     ]);
     let functions = service.methods.iter().map(function);
-    let marker_doc = doc(&[format!("The service `{full_name}` as a type.")]);
+    let marker_doc = doc(&[format!("The marker type of the `{full_name}` service.")]);
     let handlers: Vec<TokenStream> = service.methods.iter().map(handler).collect();
-    let (argument, add_handlers) = match handlers.is_empty() {
-        true => (quote!(_), None),
-        false => (quote!(handlers), Some(quote!(handlers #(#handlers)*;))),
+    let (argument, add_handlers) = if handlers.is_empty() {
+        (quote!(_), None)
+    } else {
+        (quote!(handlers), Some(quote!(handlers #(#handlers)*;)))
     };
-    let server_doc = doc(&[format!("A [`{replica}`] as a service of a server.")]);
+    let server_doc = doc(&[format!(
+        "Wraps a [`{replica}`] so that it can be added to a server."
+    )]);
     quote! {
         #trait_doc
         pub trait #replica: Send + Sync + 'static {
@@ -54,7 +57,7 @@ pub(super) fn replica(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     }
 }
 
-/// How a handler is written: the function of `Handlers` that takes it, its arguments besides the context, and its result.
+/// Returns a handler's registration function on `Handlers`, its arguments after the context, and its result type.
 fn signature(code: &MethodCode<'_>) -> (&'static str, TokenStream, TokenStream) {
     let MethodCode { request, reply, .. } = code;
     let shape = code.method.shape;
@@ -62,9 +65,10 @@ fn signature(code: &MethodCode<'_>) -> (&'static str, TokenStream, TokenStream) 
     let many = quote!(requests: gorums_runtime::tonic::Streaming<#request>,);
     let sink = quote!(replies: gorums_runtime::ReplySink<#reply>,);
     if code.method.is_one_way() {
-        let register = match shape.client_stream {
-            true => "one_way_stream",
-            false => "one_way",
+        let register = if shape.client_stream {
+            "one_way_stream"
+        } else {
+            "one_way"
         };
         return (register, one, quote!(()));
     }
@@ -78,18 +82,18 @@ fn signature(code: &MethodCode<'_>) -> (&'static str, TokenStream, TokenStream) 
     (register, arguments, output)
 }
 
-/// A function of the trait.
+/// Emits a handler's declaration in the trait.
 fn function(code: &MethodCode<'_>) -> TokenStream {
     let (_, arguments, output) = signature(code);
     let shape = code.method.shape;
     let more = if code.method.is_one_way() && shape.client_stream {
         Some(
-            "Called for each request of the stream, one after the other. The caller waits for no reply.",
+            "Called sequentially for each request in the stream. The caller does not wait for a reply.",
         )
     } else if code.method.is_one_way() {
-        Some("The caller waits for no reply.")
+        Some("The caller does not wait for a reply.")
     } else if shape.server_stream {
-        Some("The stream of replies ends when this has returned and `replies` is dropped.")
+        Some("The reply stream ends once the handler has returned and `replies` is dropped.")
     } else {
         None
     };
@@ -105,7 +109,7 @@ fn function(code: &MethodCode<'_>) -> TokenStream {
     }
 }
 
-/// The registration of the function.
+/// Emits the call that registers a handler.
 fn handler(code: &MethodCode<'_>) -> TokenStream {
     let (register, _, _) = signature(code);
     let register = format_ident!("{register}");

@@ -1,10 +1,10 @@
-//! The Rust type of a message, seen from the module of a service.
+//! Resolves message types for service code.
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
 use syn::Type;
 
-/// The Rust type of a message, seen from the module of a service.
+/// The Rust type of a message, relative to a service's module.
 #[derive(Clone, Debug)]
 pub(crate) struct RustType {
     tokens: TokenStream,
@@ -12,8 +12,8 @@ pub(crate) struct RustType {
 }
 
 impl RustType {
-    /// Converts the path of a type from prost-build, which is relative to the package's module, absolute, or not a path at
-    /// all. `prost_path` is where the generated code finds prost.
+    /// Converts a type from prost-build: a path relative to the package's module, an absolute path, or a primitive
+    /// type. `prost_path` is the path of the prost crate.
     pub(crate) fn new(path: &str, prost_path: &str) -> Result<Self, syn::Error> {
         let parsed: Type = syn::parse_str(path)?;
         let is_absolute = match &parsed {
@@ -40,13 +40,13 @@ impl RustType {
         Ok(Self { tokens, reference })
     }
 
-    /// The type of a reference to it, as functions take it.
+    /// Returns the borrowed form of the type, for function arguments.
     pub(crate) fn reference(&self) -> &TokenStream {
         &self.reference
     }
 }
 
-/// The type of a reference to strings or bytes, for which clippy wants slices; `None` for other types.
+/// Returns `&str` for `String` and `&[u8]` for `Vec<u8>`, as clippy requires.
 fn slice(path: &str, prost_path: &str) -> Option<TokenStream> {
     match path.strip_prefix(prost_path)? {
         "::alloc::string::String" => Some(quote!(&str)),
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_relative_paths_are_seen_from_inside() {
+    fn only_relative_paths_get_a_super_prefix() {
         for (path, expected) in [
             ("State", "super :: State"),
             ("super::types::State", "super :: super :: types :: State"),
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_type_is_an_error() {
+    fn invalid_types_are_rejected() {
         assert!(RustType::new("a b", "::prost").is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! The input of the code of a service.
+//! The input to the emitters.
 
 use proc_macro2::{Ident, TokenStream};
 use quote::{format_ident, quote};
@@ -8,41 +8,41 @@ use crate::docs::Deprecated;
 use crate::model::{Form, Method, Service};
 use crate::names;
 
-/// The input of the code of a service: the model, with Rust paths.
+/// A service with its Rust names and types resolved.
 #[derive(Clone, Debug)]
 pub(crate) struct ServiceCode<'a> {
     pub(crate) service: &'a Service,
     pub(crate) package: &'a str,
-    /// The name of its types.
+    /// The prefix of the generated type names.
     pub(crate) type_name: String,
     /// The proto's comment, line by line.
     pub(crate) comment: Vec<String>,
     pub(crate) methods: Vec<MethodCode<'a>>,
-    /// Whether it or one of its types is deprecated, so that its code uses deprecated items.
+    /// Whether the service or one of its message types is deprecated.
     pub(crate) uses_deprecated: bool,
 }
 
-/// The input of the code of a method.
+/// A method with its Rust names and types resolved.
 #[derive(Clone, Debug)]
 pub(crate) struct MethodCode<'a> {
     pub(crate) method: &'a Method,
     /// `package.Service/Method`
     pub(crate) full_name: String,
-    /// The name of its functions, unless another function has that name.
+    /// The Rust function name, before conflicts with reserved names are resolved.
     pub(crate) function: String,
-    /// The type that stands for it.
+    /// The method's marker type.
     pub(crate) marker: Ident,
     /// The proto's comment, line by line.
     pub(crate) comment: Vec<String>,
     pub(crate) request: RustType,
     pub(crate) reply: RustType,
-    /// What its quorum function returns.
+    /// The return type of the quorum function.
     pub(crate) output: RustType,
 }
 
 impl<'a> ServiceCode<'a> {
-    /// Joins the model of a service with the types from prost-build, which finds prost at `prost_path`. `resolved` has the
-    /// service's methods, followed by one more for each custom return type, which is its reply.
+    /// Combines a service's model with the types that prost-build resolved. `resolved` lists the service's methods,
+    /// followed by one synthetic method per custom return type.
     pub(crate) fn new(
         package: &'a str,
         service: &'a Service,
@@ -91,15 +91,16 @@ impl<'a> ServiceCode<'a> {
 }
 
 impl MethodCode<'_> {
-    /// The documentation of a function for it: the proto's comment, or else `words`, and more paragraphs after that.
+    /// Returns the proto's comment, or `words` if there is none, followed by the paragraphs in `more`.
     pub(super) fn documentation<'p>(
         &self,
         words: String,
         more: impl IntoIterator<Item = &'p str>,
     ) -> Vec<String> {
-        let mut lines = match self.comment.is_empty() {
-            true => vec![words],
-            false => self.comment.clone(),
+        let mut lines = if self.comment.is_empty() {
+            vec![words]
+        } else {
+            self.comment.clone()
         };
         for paragraph in more {
             lines.extend([String::new(), paragraph.to_owned()]);
@@ -107,22 +108,23 @@ impl MethodCode<'_> {
         lines
     }
 
-    /// The arguments of a call to many nodes: as they are declared, and as they are passed on.
+    /// Returns the parameter list of a multi-node call, and the arguments that forward it.
     pub(super) fn arguments(&self) -> (TokenStream, TokenStream) {
         let request = &self.request;
-        match self.method.per_node_arg {
-            true => (
+        if self.method.per_node_arg {
+            (
                 quote! {
                     request: #request,
                     per_node: impl FnMut(&#request, gorums_runtime::NodeId) -> Option<#request> + Send + 'static,
                 },
                 quote!(request, per_node),
-            ),
-            false => (quote!(request: #request,), quote!(request)),
+            )
+        } else {
+            (quote!(request: #request,), quote!(request))
         }
     }
 
-    /// The type of its quorum function's result, as the quorum spec gives it.
+    /// Returns the quorum function's result type, without the `Option`.
     pub(crate) fn decision(&self) -> TokenStream {
         let output = &self.output;
         match self.method.form() {
@@ -131,7 +133,7 @@ impl MethodCode<'_> {
         }
     }
 
-    /// The name of its quorum function.
+    /// Returns the name of the quorum function.
     pub(crate) fn quorum_function(&self) -> String {
         names::quorum_function(&self.method.name)
     }

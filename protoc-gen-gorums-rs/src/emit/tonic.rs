@@ -12,7 +12,7 @@ use crate::parameters::{Parameters, matches};
 
 const CODEC: &str = "gorums_runtime::codegen::ProstCodec";
 
-/// Functions of tonic's clients, and of traits of the prelude that would hide a method's function.
+/// Names taken by the functions of tonic's clients and by prelude traits.
 const TAKEN: [&str; 12] = [
     "accept_compressed",
     "clone",
@@ -28,7 +28,7 @@ const TAKEN: [&str; 12] = [
     "with_origin",
 ];
 
-/// Names in the module of tonic's server: the service's trait would hide them, or be hidden by them.
+/// Names in tonic's server module that would conflict with the service trait.
 const SERVER_NAMES: [&str; 16] = [
     "Arc",
     "B",
@@ -48,7 +48,7 @@ const SERVER_NAMES: [&str; 16] = [
     "T",
 ];
 
-/// The module of the service's client.
+/// Emits tonic's client module.
 pub(crate) fn client(
     service: &ServiceCode<'_>,
     parameters: &Parameters,
@@ -64,7 +64,7 @@ pub(crate) fn client(
     complete(service, &lints::of_service(service), tokens)
 }
 
-/// The module of the service's server.
+/// Emits tonic's server module.
 pub(crate) fn server(
     service: &ServiceCode<'_>,
     parameters: &Parameters,
@@ -96,7 +96,7 @@ pub(crate) fn server(
     complete(service, &lints::of_server(service), tokens)
 }
 
-/// The names that the trait of the service cannot have in the module of its server.
+/// Returns the names that the service trait must avoid.
 fn names_of_server(service: &ServiceCode<'_>) -> impl Iterator<Item = String> {
     let of_methods = service.methods.iter();
     let of_methods = of_methods.map(|code| format!("{}Svc", code.method.name));
@@ -106,7 +106,7 @@ fn names_of_server(service: &ServiceCode<'_>) -> impl Iterator<Item = String> {
         .chain(of_methods)
 }
 
-/// Renames identifiers, also where documentation ends with one.
+/// Renames identifiers, including at the end of a doc comment.
 fn rename(tokens: TokenStream, names: &[(String, String)]) -> TokenStream {
     let tokens = tokens.into_iter().map(|token| match token {
         TokenTree::Group(group) => {
@@ -121,7 +121,7 @@ fn rename(tokens: TokenStream, names: &[(String, String)]) -> TokenStream {
                 .into()
         }
         TokenTree::Literal(literal) => {
-            // The documentation of the trait names its server at the end.
+            // tonic's doc comment on the trait ends with the server's name.
             let text = literal.to_string();
             let renamed = names.iter().find_map(|(old, new)| {
                 let rest = text.strip_suffix(&format!(" {old}.\""))?;
@@ -134,7 +134,7 @@ fn rename(tokens: TokenStream, names: &[(String, String)]) -> TokenStream {
     tokens.collect()
 }
 
-/// The attributes whose paths match. tonic's own matching knows no leading dot.
+/// Selects the attributes that match the service. tonic's own matching does not support a leading dot.
 fn attributes(
     service: &ServiceCode<'_>,
     module: &[(String, String)],
@@ -180,17 +180,17 @@ fn complete(
     Ok(module)
 }
 
-/// A service in the form that tonic-build takes.
+/// An adapter that implements [`tonic_build::Service`].
 struct Stubs<'a> {
     service: &'a ServiceCode<'a>,
-    /// The name of the server's trait, from which tonic derives the others.
+    /// The name of the server trait. tonic derives all other names from it.
     type_name: String,
     /// Lines with a leading space. tonic adds one to lines without it, which would change the indentation of code.
     comment: Vec<String>,
     methods: Vec<Stub<'a>>,
 }
 
-/// A method in the form that tonic-build takes.
+/// An adapter that implements [`tonic_build::Method`].
 struct Stub<'a> {
     method: &'a MethodCode<'a>,
     function: String,

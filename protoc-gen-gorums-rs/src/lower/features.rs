@@ -1,8 +1,8 @@
-//! The features of editions, as far as they change code.
+//! Resolves the edition features that affect generated code.
 
 use crate::descriptor::mirror::FeatureSet;
 
-/// The features that hold for an element.
+/// The resolved features of an element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Features {
     pub(super) presence: Presence,
@@ -30,7 +30,7 @@ impl Features {
         delimited: false,
     };
 
-    /// The features inside an element that overrides these with its own.
+    /// Applies an element's own features on top of the inherited ones.
     pub(super) fn with(self, own: Option<FeatureSet>) -> Self {
         let own = own.unwrap_or_default();
         Self {
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_set_is_inherited() {
+    fn unset_features_are_inherited() {
         let outer = Features::EDITIONS.with(Some(FeatureSet {
             field_presence: Some(2),
             repeated_field_encoding: Some(2),

@@ -47,7 +47,7 @@ pub(super) fn lower(
     wrong
 }
 
-/// Normalises the default value of a floating-point field, which compilers write in different ways.
+/// Normalizes a floating-point default, because protoc and protox format it differently.
 pub(super) fn normalize_default(field: &mut FieldDescriptorProto) {
     let of = field.r#type();
     let Some(text) = &mut field.default_value else {
@@ -58,7 +58,7 @@ pub(super) fn normalize_default(field: &mut FieldDescriptorProto) {
         Type::Double => text.parse::<f64>().map(|value| format!("{value:?}")),
         _ => return,
     };
-    // prost-derive reports what is not a number.
+    // prost-derive reports invalid numbers.
     if let Ok(normal) = normal {
         *text = normal.replace("NaN", "nan");
     }
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn fractions_are_written_in_one_way() {
+    fn float_defaults_are_normalized() {
         for (of, compilers, normal) in [
             (
                 Type::Double,

@@ -21,7 +21,7 @@ const EDITION_2023: i32 = 1000;
 pub(crate) fn lower(source: &Source, problems: &mut Problems) -> FileDescriptorProto {
     let mut file = source.proto.clone();
     let features = features(source, problems);
-    // A name without letters makes prost-build panic.
+    // An empty package name makes prost-build panic.
     file.package = file.package.filter(|package| !package.is_empty());
     // Other values than these make prost-build panic.
     file.syntax = match file.syntax.as_deref() {
@@ -41,7 +41,7 @@ pub(crate) fn lower(source: &Source, problems: &mut Problems) -> FileDescriptorP
     file
 }
 
-/// The features of a file of an edition; `None` for other files.
+/// Returns the file's features, or `None` for proto2 and proto3.
 fn features(source: &Source, problems: &mut Problems) -> Option<Features> {
     let mut report = |what| problems.push(Problem::in_file(source.name(), what));
     match source.proto.syntax.as_deref() {
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn features_of_an_outer_element_hold_inside() {
+    fn nested_messages_inherit_features() {
         let implicit = Some(FeatureSet {
             field_presence: Some(2),
             ..Default::default()
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_editions_and_syntaxes_are_told() {
+    fn unknown_editions_and_syntaxes_are_reported() {
         assert_eq!(
             lowered(&nested("editions", 1002)).1,
             "a.proto: edition 1002 is not supported; use edition 2023 or 2024"

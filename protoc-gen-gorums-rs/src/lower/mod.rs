@@ -1,6 +1,7 @@
-//! Converts descriptors for prost-build, which does not know editions.
+//! Rewrites descriptors into a form that prost-build supports.
 //!
-//! A file of an edition becomes a proto3 file with the same meaning. What proto3 cannot express is an error.
+//! prost-build has no support for editions, so their features become the equivalent labels, types and options.
+//! `enum_type` and `utf8_validation` are ignored: as in proto2, prost stores enums as `i32` and validates all strings.
 
 mod features;
 mod field;

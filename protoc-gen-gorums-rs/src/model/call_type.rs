@@ -15,15 +15,15 @@ pub(crate) enum CallType {
     Multicast,
     /// A quorum call with a quorum function.
     Qc,
-    /// The same, sent before the call returns.
+    /// Like `Qc`, but started immediately.
     QcFuture,
-    /// A quorum call with levels.
+    /// A quorum call with intermediate results.
     Correctable,
-    /// The same over streams of replies.
+    /// Like `Correctable`, with streamed replies.
     CorrectablePr,
     /// A quorum call whose caller aggregates.
     QuorumCall,
-    /// The same, sent before the call returns.
+    /// Like `QuorumCall`, but started immediately.
     Async,
 }
 
@@ -46,13 +46,13 @@ impl CallType {
         known.find_map(|(call_type, of)| (of == option).then_some(call_type))
     }
 
-    /// The option that selects it.
+    /// Returns the option that selects this call type.
     pub(crate) fn option(self) -> Option<MethodOption> {
         let mut known = Self::WITH_OPTION.into_iter();
         known.find_map(|(of, option)| (of == self).then_some(option))
     }
 
-    /// Whether the result depends on the replies of several nodes.
+    /// Returns whether the result depends on replies from several nodes.
     pub(crate) fn is_quorum_call(self) -> bool {
         !matches!(
             self,
@@ -60,8 +60,7 @@ impl CallType {
         )
     }
 
-    /// Whether the user writes a quorum function for it in the quorum spec. The calls whose caller
-    /// aggregates have one only where a custom return type asks for it.
+    /// Returns whether the quorum spec has a function for this call type.
     pub(crate) fn has_quorum_function(self, custom_return_type: bool) -> bool {
         match self {
             Self::QuorumCall | Self::Async => custom_return_type,
@@ -69,12 +68,12 @@ impl CallType {
         }
     }
 
-    /// Whether requests may be a stream.
+    /// Returns whether the request may be a stream.
     pub(crate) fn takes_client_stream(self) -> bool {
         matches!(self, Self::Plain | Self::Multicast)
     }
 
-    /// Whether replies may be a stream.
+    /// Returns whether the reply may be a stream.
     pub(crate) fn takes_server_stream(self) -> bool {
         matches!(
             self,

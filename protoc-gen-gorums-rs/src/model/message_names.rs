@@ -1,10 +1,10 @@
-//! Finds messages by the names that protos use.
+//! Resolves message names by protobuf's scoping rules.
 
 use std::collections::HashSet;
 
 use crate::descriptor::{Source, Sources, is_map_entry, qualified};
 
-/// The full names of all messages of a run, without the entries of maps, which have no Rust types.
+/// The full names of all messages, except map entries.
 #[derive(Debug, Default)]
 pub(crate) struct MessageNames {
     names: HashSet<String>,
@@ -20,9 +20,9 @@ impl MessageNames {
         }
     }
 
-    /// The full name, with a leading dot, of the message that `name` means in the scope `package`.
+    /// Resolves `name` to a full name with a leading dot.
     ///
-    /// A name with a leading dot is full. Any other is looked up in the package, then in the packages around it.
+    /// A relative name is looked up in `package`, then in each parent package.
     pub(crate) fn resolve(&self, package: &str, name: &str) -> Option<String> {
         if let Some(full) = name.strip_prefix('.') {
             return self.names.contains(full).then(|| name.to_owned());
@@ -72,14 +72,14 @@ mod tests {
     }
 
     #[test]
-    fn a_dot_before_makes_it_a_full_name() {
+    fn leading_dot_makes_a_name_absolute() {
         let names = names();
         assert_eq!(names.resolve("a.b", ".M").as_deref(), Some(".M"));
         assert_eq!(names.resolve("a.b", ".Outer"), None);
     }
 
     #[test]
-    fn what_is_nowhere_does_not_resolve() {
+    fn unknown_names_do_not_resolve() {
         assert_eq!(names().resolve("a.b", "Nowhere"), None);
     }
 }

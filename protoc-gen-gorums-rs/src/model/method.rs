@@ -1,4 +1,4 @@
-//! One method.
+//! The model of a method.
 
 use super::CallType;
 
@@ -9,15 +9,15 @@ pub(crate) struct Method {
     pub(crate) name: String,
     pub(crate) call_type: CallType,
     pub(crate) shape: Shape,
-    /// The quorum function sees the request.
+    /// Whether the quorum function receives the request.
     pub(crate) qf_with_req: bool,
-    /// Each node gets its own request.
+    /// Whether each node gets its own request.
     pub(crate) per_node_arg: bool,
     /// The full name of the message that the quorum function returns, with a leading dot.
     pub(crate) custom_return_type: Option<String>,
-    /// Whether later requests are handled while one of this method is.
+    /// Whether later requests may start while this method's handler runs.
     pub(crate) concurrent: bool,
-    /// Whether some nodes may execute it and others not (`idempotency_level`).
+    /// Whether `idempotency_level` is set, which allows thrifty calls.
     pub(crate) idempotent: bool,
     pub(crate) deprecated: bool,
 }
@@ -38,7 +38,7 @@ impl Shape {
 /// The kind of code that is generated for a method.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Form {
-    /// None: it is called through tonic's client.
+    /// No code: the method is called through tonic's client.
     Client,
     /// A call to one node.
     Node,
@@ -61,17 +61,20 @@ pub(crate) enum Form {
 pub(crate) enum Start {
     /// When it is awaited.
     Awaited,
-    /// When it is made.
+    /// Immediately.
     Made,
 }
 
 impl Method {
-    /// The kind of code that is generated for it.
+    /// Returns the kind of code to generate.
     pub(crate) fn form(&self) -> Form {
         let custom = self.custom_return_type.is_some();
-        let aggregated = |start| match self.call_type.has_quorum_function(custom) {
-            true => Form::Quorum(start),
-            false => Form::Aggregate(start),
+        let aggregated = |start| {
+            if self.call_type.has_quorum_function(custom) {
+                Form::Quorum(start)
+            } else {
+                Form::Aggregate(start)
+            }
         };
         match self.call_type {
             CallType::Plain | CallType::Rpc if self.shape.is_unary() => Form::Node,
@@ -87,18 +90,18 @@ impl Method {
         }
     }
 
-    /// Whether nobody waits for its replies.
+    /// Returns whether the method has no reply.
     pub(crate) fn is_one_way(&self) -> bool {
         matches!(self.call_type, CallType::Unicast | CallType::Multicast)
     }
 
-    /// Whether the user writes a quorum function for it.
+    /// Returns whether the quorum spec has a function for this method.
     pub(crate) fn has_quorum_function(&self) -> bool {
         matches!(self.form(), Form::Quorum(_) | Form::Correctable)
     }
 
-    /// Whether its quorum function sees the request. For call types whose caller aggregates, it always does, as in the
-    /// generation of Gorums that had such functions.
+    /// Returns whether the quorum function receives the request. For `quorumcall` and `async` it always does, as in
+    /// Gorums v0.2 to v0.10.
     pub(crate) fn shows_request(&self) -> bool {
         self.qf_with_req || matches!(self.call_type, CallType::QuorumCall | CallType::Async)
     }

@@ -1,6 +1,6 @@
-//! The model of a run: its packages, services and methods, with the meaning of their options.
+//! The validated model of packages, services and methods.
 //!
-//! [`read`] makes it from descriptors and reports every broken rule. Later stages do not look at options again.
+//! [`read`] builds it from descriptors and reports invalid options. Later stages use only the model.
 
 mod call_type;
 mod message_names;

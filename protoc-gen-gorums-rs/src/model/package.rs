@@ -1,4 +1,4 @@
-//! One package.
+//! The model of a package.
 
 use super::Service;
 use crate::descriptor::Source;
@@ -16,7 +16,7 @@ pub(crate) struct Package<'a> {
 }
 
 impl Package<'_> {
-    /// The path of its module.
+    /// Returns the segments of the package's module path.
     pub(crate) fn modules(&self) -> Vec<String> {
         names::package_modules(&self.name)
     }

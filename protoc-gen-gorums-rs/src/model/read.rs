@@ -1,4 +1,4 @@
-//! Makes the model from descriptors.
+//! Builds the model from descriptors.
 
 use prost_types::method_options::IdempotencyLevel;
 use prost_types::{MethodDescriptorProto, MethodOptions, ServiceDescriptorProto, ServiceOptions};
@@ -10,7 +10,7 @@ use crate::options::{MethodOption, Registry};
 use crate::parameters::Parameters;
 use crate::problems::Problems;
 
-/// Reads the packages to generate and reports every rule that is broken.
+/// Reads the packages to generate and reports invalid methods.
 pub(crate) fn read<'a>(
     sources: &'a Sources,
     parameters: &Parameters,
@@ -77,7 +77,7 @@ impl Reader {
         methods
     }
 
-    /// The method, or all that is wrong with it.
+    /// Reads a method, or returns all of its errors.
     fn method(
         &self,
         file: &Source,
@@ -101,7 +101,7 @@ impl Reader {
         let mut wrong = declared.broken_rules();
         if let Some((name, None)) = &custom_return_type {
             wrong.push(format!(
-                "`gorums.custom_return_type` names `{name}`, which is no message here; \
+                "`gorums.custom_return_type` refers to unknown message `{name}`; \
                  import the file that declares it, or write its full name"
             ));
         }

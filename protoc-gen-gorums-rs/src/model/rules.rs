@@ -1,9 +1,9 @@
-//! The rules: which options go together, and with which streams.
+//! Validates combinations of method options and streaming.
 
 use super::{CallType, Shape};
 use crate::options::{MethodOption, MethodOptions};
 
-/// A method as its author declared it.
+/// A method before validation.
 #[derive(Debug)]
 pub(super) struct Declared<'a> {
     pub(super) options: &'a MethodOptions,
@@ -11,7 +11,7 @@ pub(super) struct Declared<'a> {
 }
 
 impl Declared<'_> {
-    /// How the method is called; `None` if its options contradict each other.
+    /// Returns the call type, or `None` if the options conflict.
     pub(super) fn call_type(&self) -> Option<CallType> {
         match self.call_types().as_slice() {
             [] => Some(CallType::Plain),
@@ -21,13 +21,13 @@ impl Declared<'_> {
         }
     }
 
-    /// The rules that the method breaks, each as "what is wrong; what to do".
+    /// Returns an error message with a remedy for each violated rule.
     pub(super) fn broken_rules(&self) -> Vec<String> {
         // The other rules depend on the call type.
         let Some(call_type) = self.call_type() else {
             return vec![self.two_call_types()];
         };
-        let mut broken = self.misplaced_qualifiers(call_type);
+        let mut broken = self.misplaced_modifiers(call_type);
         broken.extend(self.wrong_client_stream(call_type));
         broken.extend(self.wrong_server_stream(call_type));
         broken
@@ -44,20 +44,17 @@ impl Declared<'_> {
 
     fn two_call_types(&self) -> String {
         let names: Vec<_> = self.call_types().into_iter().filter_map(quoted).collect();
-        format!(
-            "{} are call types, and a method has one; keep one of them",
-            list(&names)
-        )
+        format!("{} are conflicting call types; keep only one", list(&names))
     }
 
-    fn misplaced_qualifiers(&self, call_type: CallType) -> Vec<String> {
+    fn misplaced_modifiers(&self, call_type: CallType) -> Vec<String> {
         let custom_return_type = self.options.has(MethodOption::CustomReturnType);
         let quorum_function = call_type.has_quorum_function(custom_return_type);
         let mut broken = Vec::new();
         for option in [MethodOption::QfWithReq, MethodOption::CustomReturnType] {
             if self.options.has(option) && !quorum_function {
                 broken.push(format!(
-                    "`gorums.{}` needs a call that has a quorum function; \
+                    "`gorums.{}` requires a call type with a quorum function; \
                      add a call type such as `gorums.qc`, or remove it",
                     option.name()
                 ));
@@ -66,8 +63,8 @@ impl Declared<'_> {
         let to_many = call_type.is_quorum_call() || call_type == CallType::Multicast;
         if self.options.has(MethodOption::PerNodeArg) && !to_many {
             broken.push(
-                "`gorums.per_node_arg` needs a call to many nodes; \
-                 add a quorum call such as `gorums.qc` or `gorums.multicast`, or remove it"
+                "`gorums.per_node_arg` requires a call to multiple nodes; \
+                 add a call type such as `gorums.qc` or `gorums.multicast`, or remove it"
                     .to_owned(),
             );
         }
@@ -81,7 +78,7 @@ impl Declared<'_> {
         let option = quoted(call_type)?;
         Some(format!(
             "{option} sends one request, but the method takes a stream; \
-             remove `stream` before the request's type, or use `gorums.multicast`"
+             remove `stream` before the request type, or use `gorums.multicast`"
         ))
     }
 
@@ -100,12 +97,12 @@ impl Declared<'_> {
             };
             return Some(format!(
                 "{option} {why}, but the method returns a stream; \
-                 remove `stream` before the reply's type{instead}"
+                 remove `stream` before the reply type{instead}"
             ));
         }
         if !self.shape.server_stream && call_type == CallType::CorrectablePr {
             return Some(format!(
-                "{option} is for streams of replies, but the method returns one; \
+                "{option} requires a reply stream, but the method returns a single reply; \
                  write `returns (stream ...)`, or use `gorums.correctable`"
             ));
         }
@@ -119,7 +116,7 @@ fn quoted(call_type: CallType) -> Option<String> {
         .map(|option| format!("`gorums.{}`", option.name()))
 }
 
-/// `a, b and c`.
+/// Formats `names` as `a, b and c`.
 fn list(names: &[String]) -> String {
     match names {
         [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
@@ -132,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_broken_rules_are_told() {
+    fn all_violations_are_reported() {
         let options = MethodOptions {
             set: [
                 MethodOption::Rpc,

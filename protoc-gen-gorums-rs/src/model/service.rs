@@ -1,4 +1,4 @@
-//! One service.
+//! The model of a service.
 
 use super::Method;
 use crate::names;
@@ -8,29 +8,29 @@ use crate::names;
 pub(crate) struct Service {
     /// The name in the proto.
     pub(crate) name: String,
-    /// The name with the package.
+    /// The name, qualified with the package.
     pub(crate) full_name: String,
     pub(crate) deprecated: bool,
     pub(crate) methods: Vec<Method>,
 }
 
 impl Service {
-    /// The stem of its types' names.
+    /// Returns the prefix of the service's type names.
     pub(crate) fn type_name(&self) -> String {
         names::type_stem(&self.name)
     }
 
-    /// The first part of the names of its modules.
+    /// Returns the prefix of the service's module names.
     pub(crate) fn module_stem(&self) -> String {
         names::module_stem(&self.type_name())
     }
 
-    /// The module of the code for quorum calls.
+    /// Returns the name of the module that holds the quorum calls.
     pub(crate) fn gorums_module(&self) -> String {
         format!("{}_gorums", self.module_stem())
     }
 
-    /// All modules that are generated for it, with those of tonic's client and server if they are wanted.
+    /// Returns the names of all modules generated for the service.
     pub(crate) fn modules(&self, client: bool, server: bool) -> impl Iterator<Item = String> {
         let stem = self.module_stem();
         let client = client.then(|| format!("{stem}_client"));
@@ -41,7 +41,7 @@ impl Service {
             .chain([self.gorums_module()])
     }
 
-    /// Whether it has a quorum spec.
+    /// Returns whether the service needs a quorum spec.
     pub(crate) fn has_quorum_functions(&self) -> bool {
         self.methods.iter().any(Method::has_quorum_function)
     }

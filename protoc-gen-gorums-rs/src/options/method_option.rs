@@ -14,7 +14,7 @@ macro_rules! options {
             /// All options, in the order of `gorums.proto`.
             pub(crate) const ALL: &[Self] = &[$(Self::$option,)*];
 
-            /// The name in package `gorums`.
+            /// Returns the option's name without the package.
             pub(crate) fn name(self) -> &'static str {
                 match self {
                     $(Self::$option => $name,)*
@@ -47,7 +47,7 @@ impl MethodOption {
         options.find(|option| option.name() == name)
     }
 
-    /// The type with which it has to be declared.
+    /// Returns the type that the option's declaration must have.
     pub(crate) fn value_type(self) -> Type {
         match self {
             Self::CustomReturnType => Type::String,
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gorums_proto_declares_exactly_the_vocabulary() {
+    fn gorums_proto_declares_exactly_the_known_options() {
         let body = crate::GORUMS_PROTO
             .split_once("extend google.protobuf.MethodOptions {")
             .unwrap()

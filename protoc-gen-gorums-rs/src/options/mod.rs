@@ -1,4 +1,4 @@
-//! The method options, and which of them a method sets.
+//! Reads the Gorums options of methods.
 
 mod method_option;
 mod registry;

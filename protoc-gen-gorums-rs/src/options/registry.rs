@@ -1,8 +1,7 @@
 //! Reads options by name.
 //!
-//! The numbers of the options differ between the generations of Gorums (50001 is `correctable` in one
-//! and `rpc` in another), their names do not. The numbers that a run uses are in the descriptor of the
-//! `gorums.proto` it imports, under whatever path.
+//! Option numbers differ between Gorums versions: 50001 is `correctable` in one and `rpc` in another. The names are
+//! stable, so the numbers are taken from whichever `gorums.proto` the input imports.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -17,7 +16,7 @@ const EXTENDEE: &str = ".google.protobuf.MethodOptions";
 /// The first number of an extension in `MethodOptions`.
 const FIRST_EXTENSION: u32 = 1000;
 
-/// The method options that the files of a run declare.
+/// The method options declared in the input files.
 #[derive(Debug)]
 pub(crate) struct Registry {
     declared: Vec<Declaration>,
@@ -34,11 +33,11 @@ struct Declaration {
     file: String,
 }
 
-/// What a file imports.
+/// The direct imports of a file.
 #[derive(Debug)]
 struct Imports {
     all: Vec<String>,
-    /// Those that whoever imports the file imports with it.
+    /// The files imported with `import public`.
     public: Vec<String>,
 }
 
@@ -83,11 +82,11 @@ impl Registry {
         registry
     }
 
-    /// The options that are set in the encoded `MethodOptions` of a method in `source`.
+    /// Decodes the `MethodOptions` of a method in `source`.
     ///
     /// # Errors
     ///
-    /// What is wrong, each as "what; what to do".
+    /// Returns a message with a remedy for each invalid option.
     pub(crate) fn read(
         &self,
         source: &Source,
@@ -95,23 +94,30 @@ impl Registry {
     ) -> Result<MethodOptions, Vec<String>> {
         let mut options = MethodOptions::default();
         let mut wrong = Vec::new();
-        let fields = read_fields(encoded)
-            .map_err(|_| vec!["its options cannot be read; use the output of protoc".to_owned()])?;
+        let fields = read_fields(encoded).map_err(|_| {
+            vec![
+                "cannot decode the method's options; regenerate the descriptors with protoc"
+                    .to_owned(),
+            ]
+        })?;
         let visible = self.visible(source);
         for (number, value) in fields {
             let declared = self.declared.iter().filter(|declared| {
                 declared.number == number && visible.contains(declared.file.as_str())
             });
-            // Other packages may use our numbers: only the name tells whose option it is.
+            // Other packages may use the same numbers, so check the declaring package.
             let (ours, others): (Vec<_>, Vec<_>) =
                 declared.partition(|declared| declared.package == "gorums");
             let result = match (ours.first(), others.first()) {
                 (None, None) => self.explain_unknown(source, number).map_or(Ok(()), Err),
                 (None, Some(_)) => Ok(()),
-                (Some(ours), Some(other)) if other.may_have(value) => match ours.may_have(value) {
-                    true => Err(ours.clash(other)),
-                    false => Ok(()),
-                },
+                (Some(ours), Some(other)) if other.may_have(value) => {
+                    if ours.may_have(value) {
+                        Err(ours.clash(other))
+                    } else {
+                        Ok(())
+                    }
+                }
                 (Some(ours), _) => ours.apply(value, &mut options),
             };
             wrong.extend(result.err());
@@ -123,7 +129,7 @@ impl Registry {
         }
     }
 
-    /// The files whose options the file can set: itself, its imports, and what these import publicly.
+    /// Returns the files whose options `source` can use: itself, its imports, and their public imports.
     fn visible<'a>(&'a self, source: &'a Source) -> HashSet<&'a str> {
         let imports = |file| self.files.get(file).into_iter();
         let all = imports(source.name()).flat_map(|imports| &imports.all);
@@ -136,7 +142,7 @@ impl Registry {
         visible
     }
 
-    /// An extension that no file declares may be one of ours: never ignore it.
+    /// Reports an undeclared extension if a descriptor is missing, because it could be a Gorums option.
     fn explain_unknown(&self, source: &Source, number: u32) -> Option<String> {
         if number < FIRST_EXTENSION {
             return None;
@@ -147,7 +153,7 @@ impl Registry {
             .iter()
             .find(|file| !self.files.contains_key(*file))?;
         Some(format!(
-            "option {number} cannot be read, for the descriptor of `{missing}` is missing; \
+            "option {number} cannot be read because the descriptor of `{missing}` is missing; \
              write `import \"{missing}\";` instead of `import option`"
         ))
     }
@@ -166,7 +172,7 @@ impl Imports {
 }
 
 impl Declaration {
-    /// Whether an option of its type is encoded like the value.
+    /// Returns whether `value` has this option's wire type.
     fn may_have(&self, value: Value<'_>) -> bool {
         match self.value_type {
             Type::String | Type::Bytes | Type::Message => matches!(value, Value::Bytes(_)),
@@ -210,15 +216,15 @@ impl Declaration {
         Ok(())
     }
 
-    /// What is wrong if the two have one number.
+    /// Returns the error for two options with the same number.
     fn clash(&self, other: &Self) -> String {
         let [one, other] = [self, other].map(|declared| {
             let name = qualified(&declared.package, &declared.name);
             format!("`{name}` in `{}`", declared.file)
         });
         format!(
-            "option {} is {one} and also {other}, and the method may mean either; give one of them another number \
-             (those in a gorums.proto of your own are free to choose)",
+            "option number {} is used by both {one} and {other}; renumber one of them (your own copy of gorums.proto \
+             can use any numbers)",
             self.number
         )
     }
@@ -289,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn extensions_of_other_packages_mean_nothing() {
+    fn extensions_of_other_packages_are_ignored() {
         let files = [declare("other", &[("qc", 50000, Type::Bool)])];
         assert_eq!(
             read(&files, &bool_option(50000, 1)),
@@ -298,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn an_option_of_another_package_with_our_number_is_known_by_its_name() {
+    fn shared_option_numbers_are_resolved_or_reported() {
         let ours = declare("gorums", &[("correctable", 50001, Type::Bool)]);
         let other = |value_type| declare("acme", &[("audited", 50001, value_type)]);
         let read = |imports: &[&str], other: FileDescriptorProto, bytes: &[u8]| {
@@ -327,9 +333,9 @@ mod tests {
         assert_eq!(
             wrong,
             [
-                "option 50001 is `gorums.correctable` in `some/where/gorums.proto` and also `acme.audited` in \
-                 `some/where/acme.proto`, and the method may mean either; give one of them another number (those in a \
-                 gorums.proto of your own are free to choose)"
+                "option number 50001 is used by both `gorums.correctable` in `some/where/gorums.proto` and \
+                 `acme.audited` in \
+                 `some/where/acme.proto`; renumber one of them (your own copy of gorums.proto can use any numbers)"
             ]
         );
     }
@@ -358,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn an_option_import_without_its_descriptor_is_told() {
+    fn missing_option_import_is_reported() {
         let (registry, sources) = registry(&[declare("a", &[])]);
         let mut source = sources.iter().next().unwrap().clone();
         assert_eq!(
@@ -372,7 +378,7 @@ mod tests {
         let wrong = registry.read(&source, &bool_option(50000, 1)).unwrap_err();
         assert_eq!(
             wrong.first().unwrap(),
-            "option 50000 cannot be read, for the descriptor of `gorums.proto` is missing; \
+            "option 50000 cannot be read because the descriptor of `gorums.proto` is missing; \
              write `import \"gorums.proto\";` instead of `import option`"
         );
     }

@@ -1,14 +1,14 @@
-//! Moves deprecated types to a module that may use them.
+//! Suppresses deprecation warnings in derived code.
 
 use proc_macro2::{Group, Literal, TokenStream, TokenTree};
 use quote::{ToTokens, quote};
 use syn::{Attribute, Item, parse_quote};
 
-/// The module that the types are moved to. No element of a proto has such a name in Rust.
+/// The module for deprecated types. No proto name maps to it.
 const MODULE: &str = "deprecated_";
 
-/// Moves the deprecated types among the items to a private module that allows their use, and re-exports them. The code
-/// that prost derives for a type uses the type, and takes no attribute that would allow it.
+/// Moves deprecated types into a private `#[allow(deprecated)]` module and re-exports them. prost's derived code uses
+/// the type, and offers no other way to allow the lint.
 pub(super) fn wrap(items: Vec<Item>) -> Result<Vec<Item>, syn::Error> {
     let mut wrapped = Vec::with_capacity(items.len() + 2);
     let mut moved = Vec::new();
@@ -64,7 +64,7 @@ fn is_deprecated(attributes: &[Attribute]) -> bool {
         .any(|attribute| attribute.path().is_ident("deprecated"))
 }
 
-/// The tokens with paths as seen from an inner module. In prost's attributes, paths are in strings.
+/// Adjusts `super` paths for a move into a child module, including those in the strings of prost attributes.
 fn deeper(tokens: TokenStream, in_attribute: bool) -> TokenStream {
     let mut result = TokenStream::new();
     let (mut before, mut last) = (String::new(), String::new());
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn deprecated_types_are_seen_where_they_were_and_see_the_same() {
+    fn deprecated_types_are_moved_and_re_exported() {
         let file: syn::File = parse_quote! {
             #[deprecated]
             #[derive(::prost::Message)]
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn other_items_stay_as_they_are() {
+    fn other_items_are_unchanged() {
         let file: syn::File = parse_quote! {
             pub struct New;
             pub mod new {

@@ -8,12 +8,12 @@ pub struct GeneratedFile {
     pub name: String,
     /// The content: Rust code, except in a `Cargo.toml`.
     pub content: String,
-    /// Where protoc inserts the content into the file that another plugin wrote; `None` for a file of its own.
+    /// The insertion point in another plugin's file, or `None` for a complete file.
     pub insertion_point: Option<String>,
 }
 
 impl GeneratedFile {
-    /// A file of its own.
+    /// Creates a complete file.
     pub(crate) fn new(name: impl Into<String>, content: impl Into<String>) -> Self {
         Self {
             name: name.into(),

@@ -1,14 +1,14 @@
-//! How the code of a package gets into the file of protoc-gen-prost.
+//! Inserts an `include!` into protoc-gen-prost's output.
 
 use super::GeneratedFile;
 use super::layout::{prost_file_name, relative};
 use crate::model::Package;
 use crate::parameters::Parameters;
 
-/// The point at the end of a file of protoc-gen-prost, where protoc-gen-tonic includes its code, too.
+/// The insertion point at the end of protoc-gen-prost's files. protoc-gen-tonic uses it too.
 const POINT: &str = "module";
 
-/// Includes the package's file `name` in that of protoc-gen-prost.
+/// Creates the insertion that includes the file `name`.
 pub(crate) fn insertion(
     package: &Package<'_>,
     name: &str,

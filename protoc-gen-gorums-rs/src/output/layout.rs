@@ -3,10 +3,9 @@
 use crate::model::Package;
 use crate::parameters::Parameters;
 
-/// The name of the package's file.
+/// Returns the name of a package's output file.
 ///
-/// In one directory, files are called as prost-build calls them; with directories, as protoc-gen-prost does, which leaves
-/// the package's name as it is.
+/// Flat output follows prost-build's naming. Nested output follows protoc-gen-prost, which keeps the package's case.
 pub(crate) fn file_name(package: &Package<'_>, parameters: &Parameters) -> String {
     let modules = package.modules();
     let stem = match modules.as_slice() {
@@ -14,18 +13,19 @@ pub(crate) fn file_name(package: &Package<'_>, parameters: &Parameters) -> Strin
         modules if parameters.flat_output_dir => modules.join("."),
         _ => package.name.clone(),
     };
-    let extension = match parameters.messages {
-        true => "rs",
-        false => "gorums.rs",
+    let extension = if parameters.messages {
+        "rs"
+    } else {
+        "gorums.rs"
     };
     let root = code_root(parameters);
     let directory = directory(package, parameters);
     format!("{root}{directory}{stem}.{extension}")
 }
 
-/// The name of the file that protoc-gen-prost writes for the package.
+/// Returns the name of protoc-gen-prost's file for a package.
 pub(crate) fn prost_file_name(package: &Package<'_>, parameters: &Parameters) -> String {
-    // It takes the default name as it is, without an extension.
+    // protoc-gen-prost adds no extension to the default name.
     let name = match package.name.as_str() {
         "" => parameters.default_package_filename.clone(),
         package => format!("{package}.rs"),
@@ -33,17 +33,18 @@ pub(crate) fn prost_file_name(package: &Package<'_>, parameters: &Parameters) ->
     format!("{}{name}", directory(package, parameters))
 }
 
-/// The directory of the package's file inside that of all code.
+/// Returns the package's directory, relative to [`code_root`].
 fn directory(package: &Package<'_>, parameters: &Parameters) -> String {
-    let modules = match parameters.flat_output_dir {
-        true => Vec::new(),
-        false => package.modules(),
+    let modules = if parameters.flat_output_dir {
+        Vec::new()
+    } else {
+        package.modules()
     };
     let modules = modules.iter().map(|module| format!("{module}/"));
     modules.collect()
 }
 
-/// The directory of all code: in a crate, that of the file with the modules.
+/// Returns the directory for Rust files. With `gen_crate`, this is the directory of the include file.
 fn code_root(parameters: &Parameters) -> &str {
     let included_by = match parameters.gen_crate {
         Some(_) => parameters.included_by(),
@@ -52,12 +53,12 @@ fn code_root(parameters: &Parameters) -> &str {
     included_by.map_or("", directory_of)
 }
 
-/// A path's directory, with a slash at the end, or nothing.
+/// Returns the directory of `path` with a trailing slash, or an empty string.
 fn directory_of(path: &str) -> &str {
     path.rfind('/').map_or("", |end| &path[..=end])
 }
 
-/// The path of the file `name` as seen from the file `from`.
+/// Returns the path of `name` relative to the file `from`.
 pub(crate) fn relative(name: &str, from: &str) -> String {
     let directory = directory_of(from);
     match name.strip_prefix(directory) {
@@ -83,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_called_as_prost_calls_them() {
+    fn flat_file_names_match_prost_build() {
         let parameters = Parameters::new();
         assert_eq!(name("a.bC", &parameters), "a.b_c.rs");
         assert_eq!(name("", &parameters), "_.rs");
@@ -94,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn code_without_messages_sits_beside_them() {
+    fn output_without_messages_has_a_gorums_suffix() {
         assert_eq!(
             name("a.b", &Parameters::new().messages(false)),
             "a.b.gorums.rs"
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn directories_and_files_are_those_of_protoc_gen_prost() {
+    fn nested_file_names_match_protoc_gen_prost() {
         let parameters = Parameters::new().flat_output_dir(false);
         assert_eq!(name("a.bC", &parameters), "a/b_c/a.bC.rs");
         assert_eq!(name("", &parameters), "_.rs");
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn the_code_of_a_crate_is_beside_the_file_with_its_modules() {
+    fn crate_code_is_next_to_the_include_file() {
         let parameters = Parameters::new().gen_crate("c");
         assert_eq!(name("a.b", &parameters), "src/a.b.rs");
         let nested = parameters.clone().flat_output_dir(false);
@@ -127,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_begins_where_the_including_file_is() {
+    fn paths_are_relative_to_the_include_file() {
         assert_eq!(relative("a.rs", "mod.rs"), "a.rs");
         assert_eq!(relative("src/a/a.rs", "src/lib.rs"), "a/a.rs");
         assert_eq!(relative("a.rs", "b/c/mod.rs"), "../../a.rs");

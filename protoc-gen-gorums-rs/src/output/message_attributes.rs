@@ -1,13 +1,12 @@
-//! Attributes that messages need, and prost-build does not write.
+//! Adjusts the attributes of prost-build's output so that it compiles without warnings.
 
 use syn::{Attribute, Field, Item, parse_quote};
 
-/// Adds the attributes to the `items`, which are in a module of the name `around`. `has_usual_prost` says that prost is
-/// where its derives look for it.
+/// Adjusts `items`, which are in the module named `around`. `has_usual_prost` is true if prost is at `::prost`.
 pub(super) fn add(items: &mut [Item], around: Option<&str>, has_usual_prost: bool) {
     for item in items {
         match item {
-            // prost's own `Debug` names `::prost` for a `BTreeMap`, wherever prost is.
+            // prost's derived `Debug` for a `BTreeMap` ignores `prost_path`.
             Item::Struct(message) if !has_usual_prost => {
                 let is_ordered_map = |field: &Field| has_prost(&field.attrs, "btree_map");
                 if message.fields.iter().any(is_ordered_map)
@@ -19,7 +18,7 @@ pub(super) fn add(items: &mut [Item], around: Option<&str>, has_usual_prost: boo
             }
             Item::Enum(item) => {
                 let mut variants = item.variants.iter();
-                // A variant is as large as its message.
+                // Messages are stored inline, so variant sizes can differ widely.
                 if variants.any(|variant| has_prost(&variant.attrs, "message")) {
                     let allow = parse_quote!(#[allow(clippy::large_enum_variant)]);
                     item.attrs.push(allow);
@@ -40,7 +39,7 @@ pub(super) fn add(items: &mut [Item], around: Option<&str>, has_usual_prost: boo
     }
 }
 
-/// Whether one of the attributes is `#[prost(name)]` or `#[prost(name = .., ..)]`.
+/// Returns whether any attribute is `#[prost(name)]` or `#[prost(name = .., ..)]`.
 fn has_prost(attributes: &[Attribute], name: &str) -> bool {
     let prost = attributes
         .iter()

@@ -1,4 +1,4 @@
-//! The file of a package: messages, tonic's stubs and our code.
+//! Assembles a package's file from messages, tonic's stubs and the Gorums modules.
 
 use std::panic::resume_unwind;
 use std::thread::{self, available_parallelism};
@@ -15,7 +15,7 @@ use crate::model::{Package, Service};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 
-/// The package's file, unless there is nothing to write.
+/// Generates a package's file. Returns `None` if the package has no code.
 pub(crate) fn package_file(
     package: &Package<'_>,
     generated: &Generated,
@@ -24,9 +24,9 @@ pub(crate) fn package_file(
 ) -> Result<Option<GeneratedFile>, Problem> {
     let name = file_name(package, parameters);
     let unparsable = |error: syn::Error| {
-        // Whatever else goes into the code has been checked.
+        // All other input has already been validated.
         Problem::new(format!(
-            "the code for {name} is no Rust code: {error}; check the attributes and paths in the \
+            "the code for {name} is not valid Rust: {error}; check the attributes and paths in the \
              parameters"
         ))
     };
@@ -48,8 +48,8 @@ pub(crate) fn package_file(
     Ok(Some(GeneratedFile::new(name, content)))
 }
 
-/// The code of the package's services, in their order. They are formatted in parallel, because parsing and printing
-/// takes nearly all of the generator's time.
+/// Generates the package's services in declaration order. This runs in parallel, because parsing and formatting
+/// dominate the generator's run time.
 fn services(
     package: &Package<'_>,
     generated: &Generated,
@@ -88,7 +88,7 @@ fn services(
     })
 }
 
-/// The code of a service.
+/// Generates and formats a service's modules.
 fn service_code(
     package: &Package<'_>,
     service: &Service,
@@ -110,7 +110,7 @@ fn service_code(
     Ok(code)
 }
 
-/// The text of a module, as a file of its own.
+/// Formats a module.
 fn print(module: ItemMod) -> String {
     unparse(&File {
         shebang: None,

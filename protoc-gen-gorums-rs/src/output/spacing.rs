@@ -16,12 +16,12 @@ pub(super) fn space_out(code: &str) -> String {
     spaced
 }
 
-/// Whether a function follows the associated type that it returns. The two stay together.
+/// Returns whether `line` is a function that directly follows an associated type.
 fn belongs_to(line: &str, before: &str) -> bool {
     before.trim_start().starts_with("type ") && line.trim_start().starts_with("fn ")
 }
 
-/// Whether an item may end here. Fields end with a comma and stay together.
+/// Returns whether `line` can end an item. Fields end with a comma, so they are not separated.
 fn ends_item(line: &str) -> bool {
     line.trim_start().starts_with("#![")
         || (line.ends_with(';') && !line.trim_start().starts_with("//"))
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn items_are_apart_and_statements_are_not() {
+    fn items_are_separated_and_statements_are_not() {
         let code = "impl A {\n    fn a() {\n        if b {\n        }\n        c\n    }\n    fn d() {}\n}\nstruct A;\n";
         let spaced = "impl A {\n    fn a() {\n        if b {\n        }\n        c\n    }\n\n    fn d() {}\n}\nstruct A;\n";
         assert_eq!(space_out(code), spaced);
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn only_items_of_the_same_depth_are_apart() {
+    fn only_items_at_the_same_depth_are_separated() {
         let code = "mod a {\n    use b;\n    use c;\n\n    /// D;\n    /// and so on.\n    struct D;\n}\n\n/// C.\nfn c() {}\n";
         let unspaced = code.replace("\n\n", "\n");
         assert_eq!(space_out(&unspaced), code);

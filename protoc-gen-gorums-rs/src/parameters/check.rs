@@ -6,11 +6,11 @@
 use super::kind::{PROTO_PATH, RUST_PATH};
 use super::{ParameterError, ParameterErrors, Parameters};
 
-/// Crates of Rust itself.
+/// The crates that ship with Rust.
 const BUILT_IN: [&str; 5] = ["alloc", "core", "proc_macro", "std", "test"];
 
 impl Parameters {
-    /// All that is wrong with the values.
+    /// Validates all values and their combinations.
     pub(crate) fn check(&self) -> ParameterErrors {
         let mut errors = ParameterErrors::default();
         let mut check = |name, value: String, good: bool, expected: &str| {
@@ -79,15 +79,20 @@ impl Parameters {
             );
         }
         let mut check_file = |name, file: &String| {
-            check(name, file.clone(), is_file_name(file), "the name of a file");
+            check(
+                name,
+                file.clone(),
+                is_file_name(file),
+                "a relative file name",
+            );
         };
         check_file("default_package_filename", &self.default_package_filename);
         if let Some(file) = &self.include_file {
             check_file("include_file", file);
         }
         if let Some(name) = &self.gen_crate {
-            let expected = "the name of a crate: letters, digits, `-` and `_`, a letter first, and no word that Rust \
-                            reserves (a template goes to `crate_template`)";
+            let expected = "the name of a crate: a letter followed by letters, digits, `-` or `_`, and not reserved \
+                            by Rust (to pass a template, use `crate_template`)";
             check("gen_crate", name.clone(), is_crate_name(name), expected);
         }
         self.check_combinations(&mut errors);
@@ -95,13 +100,13 @@ impl Parameters {
     }
 }
 
-/// Whether it is a path inside the output directory that can be in a Rust string as it is.
+/// Returns whether `file` stays inside the output directory and needs no escaping in a Rust string.
 fn is_file_name(file: &str) -> bool {
     let mut parts = file.split('/');
     !file.contains(['"', '\\']) && parts.all(|part| !["", ".", ".."].contains(&part))
 }
 
-/// Whether cargo and crates.io accept it, and Rust code can name the crate.
+/// Returns whether `name` is valid both as a package name and as a Rust identifier.
 fn is_crate_name(name: &str) -> bool {
     let is_letter = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     let in_code = name.replace('-', "_");
@@ -111,7 +116,7 @@ fn is_crate_name(name: &str) -> bool {
         && !BUILT_IN.contains(&in_code.as_str())
 }
 
-/// Whether it is names with dots in between, possibly with a leading dot, or just a dot.
+/// Returns whether `path` is `.` or a dotted name with an optional leading dot.
 fn is_path(path: &str) -> bool {
     let is_name = |name: &str| {
         !name.is_empty() && name.chars().all(|c| c == '_' || c.is_ascii_alphanumeric())
@@ -149,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn rust_paths_must_mean_the_same_in_every_module() {
+    fn rust_paths_must_be_absolute() {
         for path in ["::a::b", "crate", "crate::a"] {
             assert!(is_rust_path(path), "{path}");
         }
@@ -179,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_crates_are_those_that_code_can_use() {
+    fn crate_names_must_be_valid_identifiers() {
         for name in ["a", "a-b_c", "Proto2", "grid-proto"] {
             assert!(is_crate_name(name), "{name}");
         }
@@ -209,7 +214,7 @@ mod tests {
             .extern_path(".a", "::b");
         assert_eq!(
             parameters.check().to_string(),
-            "parameter `extern_path`: `.a=::b` is not valid; it takes each proto path once"
+            "parameter `extern_path`: `.a=::b` is not valid; expected each proto path once"
         );
     }
 }

@@ -1,9 +1,9 @@
-//! Checks which parameters go together.
+//! Checks for conflicting parameters.
 
 use super::{ParameterError, ParameterErrors, Parameters};
 
 impl Parameters {
-    /// Adds what is wrong with the parameters together.
+    /// Adds an error for each invalid combination.
     pub(super) fn check_combinations(&self, errors: &mut ParameterErrors) {
         let mut refuse = |name, is_wrong: bool, text: &str| {
             if is_wrong {
@@ -15,12 +15,12 @@ impl Parameters {
         refuse(
             "gen_crate",
             is_crate && !self.messages,
-            "a crate needs the messages that its services name; leave out `messages=false`, or set `extern_path`",
+            "a crate needs the messages that its services use; remove `messages=false`, or set `extern_path`",
         );
         refuse(
             "gen_crate",
             is_crate && self.extern_client,
-            "protoc-gen-tonic does not write into the crate; leave out `extern_client`",
+            "protoc-gen-tonic does not write into the crate; remove `extern_client`",
         );
         refuse(
             "gen_crate",
@@ -30,17 +30,17 @@ impl Parameters {
         refuse(
             "crate_template",
             self.crate_template.is_some() && !is_crate,
-            "there is no crate; name it with `gen_crate`",
+            "no crate is generated; set `gen_crate` too",
         );
         refuse(
             "insert_include",
             self.insert_include && self.messages,
-            "messages are generated here, not by protoc-gen-prost; set `messages=false`, or leave it out",
+            "messages are generated here, not by protoc-gen-prost; set `messages=false`, or remove `insert_include`",
         );
         refuse(
             "insert_include",
             self.insert_include && self.include_file.is_some(),
-            "`include_file` would include the code a second time; leave out one of them",
+            "`include_file` would include the code a second time; remove one of them",
         );
     }
 }
@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn parameters_that_exclude_each_other_are_told() {
+    fn conflicting_parameters_are_reported() {
         for (parameters, name, wrong) in [
             (
                 "gen_crate=a,messages=false",
@@ -82,7 +82,7 @@ mod tests {
             (
                 "crate_template=Cargo.toml",
                 "crate_template",
-                "there is no crate",
+                "no crate is generated",
             ),
             (
                 "insert_include",
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn parameters_that_go_together_are_taken() {
+    fn compatible_parameters_are_accepted() {
         for parameters in [
             "gen_crate=a,crate_template=Cargo.toml,include_file=src/code/mod.rs,flat_output_dir=false",
             "messages=false,extern_client,flat_output_dir=false,insert_include",

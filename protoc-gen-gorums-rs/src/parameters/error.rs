@@ -1,10 +1,10 @@
-//! What is wrong with parameters.
+//! Errors for invalid parameters.
 
 use std::fmt;
 
 use thiserror::Error;
 
-/// What is wrong with one parameter.
+/// An invalid parameter.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ParameterError {
@@ -13,37 +13,37 @@ pub enum ParameterError {
     Unknown {
         /// The name that was given.
         name: String,
-        /// The names there are.
+        /// The names of all parameters.
         valid: Vec<&'static str>,
     },
     /// The value is not valid.
-    #[error("parameter `{name}`: `{value}` is not valid; it takes {expected}")]
+    #[error("parameter `{name}`: `{value}` is not valid; expected {expected}")]
     Value {
         /// The parameter.
         name: &'static str,
-        /// What was given.
+        /// The invalid value.
         value: String,
-        /// What would be right.
+        /// A description of the valid values.
         expected: String,
     },
-    /// The parameter does not go with the others.
+    /// The parameter conflicts with another, or requires another.
     #[error("parameter `{name}`: {text}")]
     Combination {
         /// The parameter.
         name: &'static str,
-        /// What is wrong, and what to do.
+        /// The cause and its remedy.
         text: String,
     },
 }
 
-/// All that is wrong with the parameters, displayed one per line.
+/// A list of parameter errors, displayed one per line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ParameterErrors {
     errors: Vec<ParameterError>,
 }
 
 impl ParameterErrors {
-    /// The errors.
+    /// Returns an iterator over the errors.
     pub fn iter(&self) -> std::slice::Iter<'_, ParameterError> {
         self.errors.iter()
     }
@@ -56,7 +56,7 @@ impl ParameterErrors {
         self.errors.append(&mut other.errors);
     }
 
-    /// `Ok(value)` when there are none.
+    /// Returns `Ok(value)` if the list is empty.
     pub(crate) fn or<T>(self, value: T) -> Result<T, Self> {
         if self.errors.is_empty() {
             Ok(value)

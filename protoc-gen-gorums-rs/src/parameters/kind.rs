@@ -17,12 +17,12 @@ pub(super) enum Kind {
     File(fn(Parameters, &str) -> Parameters),
     /// A path in protos.
     Path(fn(Parameters, &str) -> Parameters),
-    /// A path and a second value with this name.
+    /// A proto path and a value. The string is the value's placeholder in `--help`.
     Pair(&'static str, fn(Parameters, &str, &str) -> Parameters),
 }
 
 impl Kind {
-    /// The value's shape.
+    /// Returns the value's syntax for `--help`.
     pub(super) fn shape(&self) -> String {
         match self {
             Self::Flag(_) => "[=true|false]".to_owned(),
@@ -34,7 +34,7 @@ impl Kind {
         }
     }
 
-    /// What the parameter takes, for errors.
+    /// Describes the valid values for an error message.
     pub(super) fn expected(&self) -> String {
         match self {
             Self::Flag(_) => "`true` or `false`".to_owned(),
@@ -46,7 +46,7 @@ impl Kind {
         }
     }
 
-    /// The parameters with the value; `None` if it is not of this kind.
+    /// Applies `value`. Returns `None` if it has the wrong syntax.
     pub(super) fn set(&self, parameters: Parameters, value: Option<&str>) -> Option<Parameters> {
         Some(match self {
             Self::Flag(set) => match value {

@@ -1,7 +1,7 @@
 //! The parameters of the generator.
 //!
-//! [`set`] lists them once: for the parser of `--rust-gorums_opt=`, its errors and the help text, and as the methods of
-//! [`Parameters`], with which a build script sets them.
+//! [`set`] declares each parameter once. The parser, the help text and the setters of [`Parameters`] all derive from
+//! that list.
 
 mod check;
 mod combinations;

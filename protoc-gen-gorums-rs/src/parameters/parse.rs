@@ -1,4 +1,4 @@
-//! Parameters as one string, as protoc passes them.
+//! Parses the parameter string that protoc passes.
 
 use std::fmt::Write;
 
@@ -6,13 +6,13 @@ use super::set::{Entry, TABLE};
 use super::{ParameterError, ParameterErrors, Parameters};
 
 impl Parameters {
-    /// Parses the value of `--rust-gorums_opt=`: `name=value` pairs with commas in between.
+    /// Parses comma-separated `name=value` pairs, as passed in `--rust-gorums_opt`.
     ///
-    /// A name alone means `name=true`; `\,` in a value is a comma.
+    /// A name without a value means `name=true`. Escape a comma in a value as `\,`.
     ///
     /// # Errors
     ///
-    /// All unknown names and invalid values.
+    /// Returns every unknown name and invalid value.
     pub fn parse(parameters: &str) -> Result<Self, ParameterErrors> {
         let mut parsed = Self::default();
         let mut errors = ParameterErrors::default();
@@ -44,7 +44,7 @@ impl Parameters {
         errors.or(parsed)
     }
 
-    /// The parameters and their effects, one per line.
+    /// Returns the help text, with one line per parameter.
     pub fn help() -> String {
         let usage = |entry: &Entry| format!("{}{}", entry.name, entry.kind.shape());
         let width = TABLE
@@ -62,7 +62,7 @@ impl Parameters {
     }
 }
 
-/// Splits at commas without a backslash before them, and removes the backslashes of the others.
+/// Splits at unescaped commas and unescapes the rest.
 fn split(parameters: &str) -> Vec<String> {
     let mut parts = Vec::new();
     let mut part = String::new();
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_gives_the_defaults() {
+    fn empty_string_yields_the_defaults() {
         assert_eq!(Parameters::parse(""), Ok(Parameters::default()));
         assert_eq!(Parameters::parse(","), Ok(Parameters::default()));
     }
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_gather_their_values() {
+    fn repeated_parameters_accumulate() {
         let expected = Parameters::new()
             .bytes(".a")
             .bytes(".b")
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_name_is_told_the_known_ones() {
+    fn unknown_name_error_lists_valid_names() {
         let errors = errors("mesages=false");
         assert!(
             errors.starts_with("unknown parameter `mesages`; the parameters are: messages, client")
@@ -135,20 +135,21 @@ mod tests {
     }
 
     #[test]
-    fn all_errors_are_told_at_once() {
+    fn all_errors_are_reported_together() {
         assert_eq!(
             errors("client=no,bytes,type_attribute=.,extern_path=a=b,default_package_filename="),
-            "parameter `client`: `no` is not valid; it takes `true` or `false`\n\
-             parameter `bytes`: `` is not valid; it takes a proto path, such as `.package.Message`, or `.` for everything\n\
-             parameter `type_attribute`: `.` is not valid; it takes PATH=ATTR\n\
-             parameter `extern_path`: `a=b` is not valid; it takes a full proto path, such as `.package.Message`, and \
+            "parameter `client`: `no` is not valid; expected `true` or `false`\n\
+             parameter `bytes`: `` is not valid; expected a proto path, such as `.package.Message`, or `.` for \
+             everything\n\
+             parameter `type_attribute`: `.` is not valid; expected PATH=ATTR\n\
+             parameter `extern_path`: `a=b` is not valid; expected a full proto path, such as `.package.Message`, and \
              a Rust path that starts with `::` or `crate`\n\
-             parameter `default_package_filename`: `` is not valid; it takes the name of a file"
+             parameter `default_package_filename`: `` is not valid; expected a relative file name"
         );
     }
 
     #[test]
-    fn help_tells_every_parameter_on_its_line() {
+    fn help_has_one_line_per_parameter() {
         let help = Parameters::help();
         assert_eq!(help.lines().count(), TABLE.len());
         for entry in TABLE {

@@ -1,11 +1,11 @@
-//! Which elements of protos a parameter's path matches.
+//! Matches parameter paths against proto names, by prost-build's rules.
 
-/// Whether one of the `paths` matches the full name.
+/// Returns whether any of `paths` matches `full_name`.
 pub(crate) fn any_matches(paths: &[String], full_name: &str) -> bool {
     paths.iter().any(|path| matches(path, full_name))
 }
 
-/// Whether the path is the full name itself, its last parts, or, with a leading dot, its first parts.
+/// Returns whether `path` matches `full_name`: as a prefix if it has a leading dot, otherwise as a suffix.
 pub(crate) fn matches(path: &str, full_name: &str) -> bool {
     match path.strip_prefix('.') {
         Some("") => true,

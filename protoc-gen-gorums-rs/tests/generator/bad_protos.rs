@@ -1,4 +1,4 @@
-//! Pins the errors that bad protos give, one proto per rule: `UPDATE_EXPECT=1` rewrites them.
+//! Golden tests for error messages, with one invalid proto per rule. `UPDATE_EXPECT=1` updates them.
 
 use expect_test::expect_file;
 

@@ -1,4 +1,4 @@
-//! The plugin, run by hand.
+//! Tests for the plugin's command line.
 
 use std::fs;
 use std::io::Write;
@@ -14,7 +14,7 @@ fn text(bytes: &[u8]) -> &str {
 }
 
 #[test]
-fn help_tells_of_every_parameter_and_of_the_command() {
+fn help_lists_parameters_and_commands() {
     let output = run(&["--help"]);
     assert!(output.status.success());
     let help = text(&output.stdout);
@@ -25,7 +25,7 @@ fn help_tells_of_every_parameter_and_of_the_command() {
         "server",
         "extern_path",
         "include_file",
-        "name all files of a package in one call",
+        "pass all files of a package in one run",
     ] {
         assert!(help.contains(word), "{word} is missing: {help}");
     }
@@ -33,7 +33,7 @@ fn help_tells_of_every_parameter_and_of_the_command() {
 }
 
 #[test]
-fn version_is_that_of_the_crate() {
+fn version_matches_the_crate() {
     let output = run(&["--version"]);
     assert!(output.status.success());
     let expected = format!("protoc-gen-rust-gorums {}\n", env!("CARGO_PKG_VERSION"));
@@ -41,7 +41,7 @@ fn version_is_that_of_the_crate() {
 }
 
 #[test]
-fn the_options_file_is_written_where_it_is_wanted() {
+fn proto_command_writes_gorums_proto() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let wanted = directory.path().join("a/b");
     let output = run(&["proto", wanted.to_str().expect("UTF-8")]);
@@ -53,7 +53,7 @@ fn the_options_file_is_written_where_it_is_wanted() {
 }
 
 #[test]
-fn a_directory_that_cannot_be_written_is_an_error_that_names_it() {
+fn unwritable_directory_is_named_in_the_error() {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     let directory = file.path().to_str().expect("UTF-8");
     let output = run(&["proto", directory]);

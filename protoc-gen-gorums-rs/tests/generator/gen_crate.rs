@@ -1,4 +1,4 @@
-//! Whole crates of generated code.
+//! Tests for `gen_crate`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use crate::support::{generate, golden};
 
-/// The protos of a crate with several packages: without a name, nested, imported, around others, named like a keyword.
+/// Protos with unnamed, nested, imported, parent and keyword-named packages.
 const PROTOS: [&str; 6] = [
     "root.proto",
     "acme/acme.proto",
@@ -32,7 +32,7 @@ fn error(protos: &[&str], parameter: &str) -> String {
     generate(&self::protos(), protos, parameter).expect_err("bad parameters")
 }
 
-/// A directory with the files of a crate.
+/// Writes a crate to a temporary directory.
 fn written(files: &BTreeMap<String, String>) -> TempDir {
     let directory = tempfile::tempdir().expect("a temporary directory");
     for (name, content) in files {
@@ -40,7 +40,7 @@ fn written(files: &BTreeMap<String, String>) -> TempDir {
         fs::create_dir_all(path.parent().expect("a directory")).expect("a writable directory");
         fs::write(path, content).expect("a writable directory");
     }
-    // The versions that the workspace has, so that nothing is downloaded.
+    // Reuse the workspace's versions, so that cargo can run offline.
     let lock = "Cargo.lock";
     fs::copy(workspace().join(lock), directory.path().join(lock)).expect("a copy");
     directory
@@ -82,7 +82,7 @@ fn a_crate_has_a_feature_and_a_module_for_each_package() {
 }
 
 #[test]
-fn a_crate_builds_as_it_is_with_any_of_its_features() {
+fn crate_builds_with_each_feature() {
     let files = generate(&protos(), &PROTOS, "gen_crate=acme-proto").expect("good protos");
     let directory = written(&files);
     cargo_check(directory.path(), &[]);
@@ -108,7 +108,7 @@ fn a_crate_builds_as_it_is_with_any_of_its_features() {
 }
 
 #[test]
-fn a_template_adds_what_else_the_crate_needs() {
+fn template_adds_dependencies() {
     let template = fs::read_to_string(protos().join("Template.toml")).expect("a template");
     let template = [
         ("RUNTIME", "gorums-runtime"),
@@ -130,7 +130,7 @@ fn a_template_adds_what_else_the_crate_needs() {
     let filled = template.replace(
         "# @@protoc_insertion",
         "# @@protoc_deletion_point(features)\n\
-         # Written by protoc-gen-rust-gorums, which replaces these lines. A feature for each package:\n\
+         # One feature per package. protoc-gen-rust-gorums overwrites these lines.\n\
          proto_full = [\"imports\"]\nimports = []\n# @@protoc_insertion",
     );
     assert_eq!(files["Cargo.toml"], filled);
@@ -150,7 +150,7 @@ fn a_template_adds_what_else_the_crate_needs() {
 }
 
 #[test]
-fn a_lib_rs_written_by_hand_includes_the_modules_from_elsewhere() {
+fn handwritten_lib_rs_can_include_the_modules() {
     let parameter = "gen_crate=acme-proto,include_file=src/code/mod.rs";
     let mut files = generate(&protos(), &PROTOS, parameter).expect("good protos");
     assert!(files.contains_key("src/code/acme.rs"), "{:?}", files.keys());
@@ -160,11 +160,11 @@ fn a_lib_rs_written_by_hand_includes_the_modules_from_elsewhere() {
 }
 
 #[test]
-fn a_crate_that_cargo_would_refuse_is_an_error() {
+fn invalid_crate_settings_are_rejected() {
     for name in ["fn", "1st", "a b", ""] {
         let error = error(&PROTOS, &format!("gen_crate={name}"));
         let expected =
-            format!("parameter `gen_crate`: `{name}` is not valid; it takes the name of a crate");
+            format!("parameter `gen_crate`: `{name}` is not valid; expected the name of a crate");
         assert!(error.contains(&expected), "{error}");
     }
     let error = error(&PROTOS, "gen_crate=a,messages=false");
@@ -175,9 +175,9 @@ fn a_crate_that_cargo_would_refuse_is_an_error() {
 }
 
 #[test]
-fn a_template_that_cannot_be_filled_in_is_an_error_that_names_it() {
+fn invalid_template_is_named_in_the_error() {
     let missing = error(&PROTOS, "gen_crate=a,crate_template=no/such/Cargo.toml");
-    let expected = "parameter `crate_template`: `no/such/Cargo.toml`: it cannot be read: ";
+    let expected = "parameter `crate_template`: `no/such/Cargo.toml`: cannot read the file: ";
     assert!(missing.contains(expected), "{missing}");
 
     let path = protos().join("root.proto");
@@ -186,35 +186,35 @@ fn a_template_that_cannot_be_filled_in_is_an_error_that_names_it() {
         &format!("gen_crate=a,crate_template={}", path.display()),
     );
     let expected = format!(
-        "parameter `crate_template`: `{}`: it has no line `# @@protoc_insertion_point(features)`; add one",
+        "parameter `crate_template`: `{}`: missing line `# @@protoc_insertion_point(features)`; add one",
         path.display()
     );
     assert!(no_place.contains(&expected), "{no_place}");
 }
 
 #[test]
-fn packages_whose_names_the_crate_needs_itself_are_refused() {
+fn reserved_package_names_are_rejected() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     for (package, parameter, expected) in [
         (
             "lib",
             "gen_crate=a",
-            "its code goes to `src/lib.rs`, as does that of the root of the crate (see `include_file`); rename one",
+            "output file `src/lib.rs` conflicts with the crate root (see `include_file`); rename one",
         ),
         (
             "main",
             "gen_crate=a",
-            "its code goes to `src/main.rs`, as does that of a program of the crate; rename one",
+            "output file `src/main.rs` conflicts with a binary target of the crate; rename one",
         ),
         (
             "bin",
             "gen_crate=a,flat_output_dir=false",
-            "its code goes to `src/bin/bin.rs`, as does that of a program of the crate; rename one",
+            "output file `src/bin/bin.rs` conflicts with a binary target of the crate; rename one",
         ),
         (
             "default",
             "gen_crate=a",
-            "every generated crate has a feature `default`; rename the package",
+            "the feature name `default` is reserved; rename the package",
         ),
     ] {
         let proto = format!("syntax = \"proto3\";\npackage {package};\nmessage M {{}}\n");

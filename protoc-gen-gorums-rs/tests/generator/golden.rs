@@ -1,4 +1,4 @@
-//! Pins the generated code: `UPDATE_EXPECT=1 cargo test -p protoc-gen-gorums-rs` rewrites it.
+//! Golden tests for generated code. `UPDATE_EXPECT=1 cargo test -p protoc-gen-gorums-rs` updates them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -8,7 +8,7 @@ use expect_test::expect_file;
 
 use crate::support::{generate, golden, names};
 
-/// The parameters with which the golden file of a proto is generated: the proto says them in a line of its own.
+/// Reads the `// Parameters:` line of a golden proto.
 fn parameters(proto: &Path) -> String {
     let text = fs::read_to_string(proto).expect("a golden proto");
     let line = text
@@ -17,7 +17,7 @@ fn parameters(proto: &Path) -> String {
     line.unwrap_or_default().to_owned()
 }
 
-/// Generates `protos` and compares the outputs, (file, golden file), with what is pinned.
+/// Generates `protos` and compares each (output file, golden file) pair in `outputs`.
 fn pin(protos: &[&str], outputs: &[(&str, &str)]) {
     let parameter = parameters(&golden().join(protos[0]));
     let files = generate(&golden(), protos, &parameter).expect("good protos");
@@ -32,7 +32,7 @@ fn pin(protos: &[&str], outputs: &[(&str, &str)]) {
 }
 
 #[test]
-fn every_golden_proto_gives_its_code() {
+fn output_matches_the_golden_files() {
     let mut protos = names(&golden(), "proto");
     // These have tests of their own.
     protos.retain(|name| !["imports", "imports_types", "no_package"].contains(&name.as_str()));
@@ -53,7 +53,7 @@ fn packages_that_import_each_other() {
     );
 }
 
-/// The doctests of the runtime include code that is in their own package.
+/// The runtime's doctests need a copy of the code inside their own package.
 #[test]
 fn services_of_doctests() {
     let folder = golden().join("../gorums-runtime/doctests");
@@ -90,7 +90,7 @@ fn messages_of_another_crate() {
 }
 
 #[test]
-fn messages_for_a_crate_that_has_prost_of_its_own() {
+fn messages_with_a_direct_prost_dependency() {
     let files = generate(&golden(), &["imports_types.proto"], "prost_path=::prost");
     let code = &files.expect("a good proto")["imports.types.rs"];
     assert!(!code.contains("gorums_runtime"), "{code}");
@@ -109,10 +109,10 @@ fn the_order_of_the_files_does_not_matter() {
     assert!(there.expect("good protos") == back.expect("good protos"));
 }
 
-/// The options of one method, and what it streams: `qc per_node_arg`, `multicast <request`.
+/// A method's options and streaming directions, such as `qc per_node_arg` or `multicast <request`.
 type Combination = BTreeSet<String>;
 
-/// The combinations of options in a proto's methods, by the methods' names.
+/// Returns each method's combination, keyed by method name.
 fn combinations(proto: &str) -> BTreeMap<String, Combination> {
     let methods = proto.split("rpc ").skip(1);
     let read = |method: &str| {
@@ -134,7 +134,7 @@ fn combinations(proto: &str) -> BTreeMap<String, Combination> {
     methods.map(read).collect()
 }
 
-/// Every option, from what `gorums.proto` declares.
+/// Returns each option in `gorums.proto`, and whether it is a bool.
 fn options() -> Vec<(&'static str, bool)> {
     let declared = protoc_gen_gorums_rs::GORUMS_PROTO.lines();
     let declared = declared.filter_map(|line| {
@@ -147,10 +147,10 @@ fn options() -> Vec<(&'static str, bool)> {
     declared.collect()
 }
 
-/// Asks the generator which combinations of a call type, qualifiers and streams are allowed, and looks for each among the
-/// golden protos. `ordered` and `concurrent` change no other option's code: they are looked for together.
+/// Finds all combinations of call type, modifiers and streaming that the generator accepts. `ordered` and `concurrent`
+/// do not interact with other options, so they are checked separately.
 #[test]
-fn every_combination_of_options_that_is_allowed_is_in_a_golden_proto() {
+fn golden_protos_cover_every_valid_option_combination() {
     const TOGETHER: [&str; 2] = ["ordered", "concurrent"];
     let options = options();
     assert!(options.len() > 10, "{options:?}");
@@ -224,7 +224,7 @@ fn every_combination_of_options_that_is_allowed_is_in_a_golden_proto() {
 }
 
 #[test]
-fn control_characters_and_changes_of_direction_are_left_out_of_comments() {
+fn control_and_bidi_characters_are_removed_from_comments() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let comment = "// One\rtwo\u{b}three \u{1} \u{202e}four\u{2069} five \u{7f}.";
     let proto = format!(

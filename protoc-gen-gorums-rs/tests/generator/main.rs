@@ -1,4 +1,4 @@
-//! The generator as its users see it. All tests are modules of one binary, which is linked once.
+//! Integration tests for the generator, in one binary to save link time.
 
 mod bad_protos;
 mod command_line;

@@ -1,5 +1,5 @@
-//! Descriptors that no compiler of protos would write, made from those of the golden protos: the generator gives errors,
-//! or code in which no two items have one name. It never panics.
+//! Mutates the descriptors of the golden protos. The generator must return errors or code without name conflicts, and
+//! must never panic.
 
 use std::collections::HashSet;
 use std::fmt::Write;
@@ -14,13 +14,13 @@ use syn::{Ident, ImplItem, Item, TraitItem};
 use crate::support::names;
 use crate::support::protoc::{golden, protoc};
 
-/// How many descriptors are tried, unless the variable `MUTATIONS` says how many, or from which one to which: `7..8`.
+/// The default number of seeds. Override it with `MUTATIONS=1000`, or with a range such as `MUTATIONS=7..8`.
 const MUTATIONS: u64 = 80;
 
-/// The number of the field of a file's descriptor.
+/// A field number in `FileDescriptorProto`.
 const SOURCE_CODE_INFO: u64 = 9;
 
-/// Names that are keywords, that are the same in Rust, that generated code uses, or that are no names.
+/// Keywords, invalid identifiers, and names that collide with each other or with generated code.
 const NAMES: [&str; 44] = [
     "",
     "_",
@@ -99,7 +99,7 @@ const PARAMETERS: [&str; 14] = [
 ];
 
 #[test]
-fn mutated_descriptors_give_errors_or_code_without_names_that_clash() {
+fn mutated_descriptors_cause_no_panics_or_name_conflicts() {
     let sets = sets();
     let wanted = env::var("MUTATIONS").unwrap_or_default();
     let (first, end) = wanted.split_once("..").unwrap_or(("0", &wanted));
@@ -119,7 +119,7 @@ fn mutated_descriptors_give_errors_or_code_without_names_that_clash() {
         .filter_map(|outcome| outcome.as_ref().err())
         .collect();
     assert!(failed.is_empty(), "{failed:#?}");
-    // A few may all come out the same.
+    // A small sample may have only one kind of outcome.
     let both = [Outcome::Errors, Outcome::Code];
     for outcome in both.into_iter().filter(|_| outcomes.len() > 20) {
         assert!(
@@ -129,22 +129,22 @@ fn mutated_descriptors_give_errors_or_code_without_names_that_clash() {
     }
 }
 
-/// What the generator gives.
+/// An acceptable result of a run.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Outcome {
     Errors,
     Code,
 }
 
-/// Generates code from a mutation of one of the sets, or says what is wrong with the generator.
+/// Runs the generator on one mutation. An error describes a bug in the generator.
 fn try_mutation(sets: &[Vec<u8>], seed: u64) -> Result<Outcome, String> {
     let mut random = Rng::with_seed(seed);
     let set = &sets[random.usize(..sets.len())];
     let mut files = split_descriptor_set(set).expect("a descriptor set");
-    // The last one is the golden proto, and the others are what it imports.
+    // The golden proto comes last, after its imports.
     let mutated = files.len() - 1;
     if random.u8(..4) > 0 {
-        // Most of a descriptor tells of lines and comments: the rest is to be changed more often.
+        // Source information dominates a descriptor. Drop it, so that more mutations hit declarations.
         let mut fields = fields(&files[mutated]).expect("a descriptor");
         fields.retain(|field| field.number != SOURCE_CODE_INFO);
         files[mutated] = encode(&fields);
@@ -166,7 +166,7 @@ fn try_mutation(sets: &[Vec<u8>], seed: u64) -> Result<Outcome, String> {
         Ok(Err(problems)) if problems.to_string().is_empty() => {
             return fail("an error without a text");
         }
-        Ok(Err(problems)) if problems.to_string().contains("is no Rust code") => {
+        Ok(Err(problems)) if problems.to_string().contains("is not valid Rust") => {
             return fail(&problems.to_string());
         }
         Ok(Err(_)) => return Ok(Outcome::Errors),
@@ -186,7 +186,7 @@ fn try_mutation(sets: &[Vec<u8>], seed: u64) -> Result<Outcome, String> {
     Ok(Outcome::Code)
 }
 
-/// The descriptor sets of the golden protos.
+/// Compiles each golden proto to a descriptor set.
 fn sets() -> Vec<Vec<u8>> {
     let protos = names(&golden(), "proto").into_iter();
     protos
@@ -194,7 +194,7 @@ fn sets() -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// The descriptor set of a golden proto and all that it imports.
+/// Compiles a golden proto and its imports.
 fn descriptor_set(proto: &str) -> Vec<u8> {
     let out = tempfile::NamedTempFile::new().expect("a temporary file");
     let arguments = ["--include_imports", "--include_source_info", proto].map(str::to_owned);
@@ -204,7 +204,7 @@ fn descriptor_set(proto: &str) -> Vec<u8> {
     fs::read(out.path()).expect("a descriptor set")
 }
 
-/// The names in the descriptors of the files.
+/// Extracts the file name from each descriptor.
 fn file_names(files: &[Vec<u8>]) -> Vec<String> {
     let name = |file: &Vec<u8>| {
         let fields = fields(file)?;
@@ -234,7 +234,7 @@ enum Value {
     Other((u64, Vec<u8>)),
 }
 
-/// The fields of an encoded message; none if the bytes are no message.
+/// Splits an encoded message into fields. Returns `None` if it is malformed.
 fn fields(mut bytes: &[u8]) -> Option<Vec<Field>> {
     let mut fields = Vec::new();
     while !bytes.is_empty() {
@@ -286,13 +286,13 @@ fn encode(fields: &[Field]) -> Vec<u8> {
     bytes
 }
 
-/// The message with one change somewhere inside.
+/// Applies one random change at any depth of `message`.
 fn mutate(message: &[u8], random: &mut Rng) -> Vec<u8> {
     let Some(mut fields) = fields(message).filter(|fields| !fields.is_empty()) else {
         return text(random);
     };
     let index = random.usize(..fields.len());
-    // Changes of bytes mostly give what cannot be decoded.
+    // Flip bits rarely, because the result usually fails to decode.
     if random.u8(..) == 0 {
         let mut bytes = message.to_vec();
         let index = random.usize(..bytes.len());
@@ -318,7 +318,7 @@ fn mutate(message: &[u8], random: &mut Rng) -> Vec<u8> {
     encode(&fields)
 }
 
-/// A name, or the name of a type.
+/// Picks a random identifier or type name.
 fn text(random: &mut Rng) -> Vec<u8> {
     let texts = if random.u8(..4) == 0 {
         &TYPES[..]
@@ -328,7 +328,7 @@ fn text(random: &mut Rng) -> Vec<u8> {
     texts[random.usize(..texts.len())].as_bytes().to_vec()
 }
 
-/// Reports items that have the same name in the scope, and those inside them.
+/// Reports duplicate names in `items`, recursively.
 fn check_scope(items: &[Item], scope: &str, clashes: &mut String) {
     let mut types = Vec::new();
     for item in items {
@@ -372,7 +372,7 @@ fn check_scope(items: &[Item], scope: &str, clashes: &mut String) {
     check_names(types, scope, clashes);
 }
 
-/// Reports names that the scope has twice.
+/// Reports duplicates in `names`.
 fn check_names(names: Vec<&Ident>, scope: &str, clashes: &mut String) {
     let mut known = HashSet::new();
     for name in names {

@@ -1,4 +1,4 @@
-//! What the parameters change.
+//! Tests for the generator's parameters.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ fn register(parameter: &str) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn without_messages_the_file_has_a_name_that_leaves_room_for_those_of_prost() {
+fn messages_false_writes_a_separate_file() {
     let files = register("messages=false");
     let code = &files["register.gorums.rs"];
     assert_eq!(files.len(), 1);
@@ -20,7 +20,7 @@ fn without_messages_the_file_has_a_name_that_leaves_room_for_those_of_prost() {
 }
 
 #[test]
-fn the_parts_of_the_code_are_chosen_one_by_one() {
+fn each_part_of_the_output_can_be_toggled() {
     let parts = [
         ("client", "pub mod register_client", true),
         ("server", "pub mod register_server", false),
@@ -41,7 +41,7 @@ fn the_parts_of_the_code_are_chosen_one_by_one() {
 }
 
 #[test]
-fn clients_of_tonic_may_come_from_elsewhere() {
+fn extern_client_uses_a_client_without_generating_it() {
     for (parameter, generated, used) in [
         ("client=true", true, true),
         ("client=false", false, false),
@@ -75,7 +75,7 @@ fn files_may_be_in_the_directories_of_their_packages() {
 }
 
 #[test]
-fn code_is_inserted_into_files_of_the_same_call_only() {
+fn insert_include_requires_prost_in_the_same_run() {
     let parameter = "messages=false,flat_output_dir=false,insert_include";
     let error = generate(&golden(), &["register.proto"], parameter).expect_err("no file of prost");
     assert!(
@@ -91,7 +91,7 @@ fn a_type_attribute_may_have_a_comma() {
 }
 
 #[test]
-fn paths_of_attributes_for_tonics_code_match_like_all_others() {
+fn tonic_attribute_paths_match_by_prefix_and_suffix() {
     for (parameter, paths, module) in [
         ("client_attribute", [".register.Register", "Register"], ""),
         ("server_attribute", [".register", "register.Register"], ""),
@@ -118,7 +118,7 @@ fn paths_of_attributes_for_tonics_code_match_like_all_others() {
 }
 
 #[test]
-fn messages_find_prost_where_the_parameter_says() {
+fn prost_path_applies_to_messages() {
     let usual = &register("")["register.rs"];
     assert!(usual.contains("::gorums_runtime::prost::Message"));
     assert!(usual.contains(r#"#[prost(prost_path = "::gorums_runtime::prost")]"#));
@@ -133,7 +133,7 @@ fn messages_find_prost_where_the_parameter_says() {
 
     for wrong in ["prost_path=prost", "prost_path=", "prost_path"] {
         let error = generate(&golden(), &["register.proto"], wrong).expect_err("no path");
-        let expected = "it takes a Rust path that starts with `::` or `crate`";
+        let expected = "expected a Rust path that starts with `::` or `crate`";
         assert!(error.contains(expected), "{error}");
     }
 }
@@ -166,15 +166,15 @@ fn an_include_file_has_the_modules_of_all_packages() {
     assert!(module < inner);
     assert!(tree.contains(r#"include!("imports.types.rs")"#));
     let first_line = tree.lines().next();
-    let warns = first_line.is_some_and(|line| line.contains("the packages of that call only"));
+    let warns = first_line.is_some_and(|line| line.contains("only the packages of the latest run"));
     assert!(warns, "{tree}");
 }
 
 #[test]
-fn an_include_file_without_a_package_that_others_need_is_refused() {
+fn include_file_requires_all_imported_packages() {
     let error = generate(&golden(), &["imports.proto"], "include_file=mod.rs").expect_err("half");
     assert!(
-        error.contains("imports.proto:9: package `imports.types` is not among those to generate"),
+        error.contains("imports.proto:9: package `imports.types` is imported but not generated"),
         "{error}"
     );
     let elsewhere = "include_file=mod.rs,extern_path=.imports.types=::types_crate";
@@ -183,7 +183,7 @@ fn an_include_file_without_a_package_that_others_need_is_refused() {
 }
 
 #[test]
-fn well_known_types_are_generated_as_far_as_they_are_imported() {
+fn only_imported_well_known_types_are_generated() {
     let parameter = "compile_well_known_types=true,include_file=mod.rs";
     let files = generate(&golden(), &["kitchen_sink.proto"], parameter).expect("a good proto");
     assert_eq!(

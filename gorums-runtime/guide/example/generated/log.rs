@@ -225,35 +225,35 @@ pub mod log_client {
     }
 }
 
-/// Quorum calls and node calls of the service `log.Log`.
+/// Quorum calls and single-node calls for the `log.Log` service.
 pub mod log_gorums {
     #![allow(dead_code)]
 
-    /// The service `log.Log` on a configuration of nodes.
+    /// A client that calls the `log.Log` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct LogConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl LogConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -261,7 +261,7 @@ pub mod log_gorums {
             self.0.node(id).map(LogNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = LogNode> + '_ {
             self.0.nodes().map(LogNode)
         }
@@ -283,32 +283,32 @@ pub mod log_gorums {
         }
     }
 
-    /// The service `log.Log` on one node.
+    /// A client that calls the `log.Log` service on one node.
     #[derive(Clone, Debug)]
     pub struct LogNode(gorums_runtime::codegen::NodeCaller);
 
     impl LogNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::log_client::LogClient<gorums_runtime::NodeChannel> {
@@ -329,9 +329,9 @@ pub mod log_gorums {
         }
     }
 
-    /// What a replica of the service `log.Log` does with each call.
+    /// The request handlers of a `log.Log` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait LogReplica: Send + Sync + 'static {
         /// Appends a command. Clients call the leader.
         fn propose(
@@ -370,7 +370,7 @@ pub mod log_gorums {
         > + Send;
     }
 
-    /// The service `log.Log` as a type.
+    /// The marker type of the `log.Log` service.
     #[derive(Clone, Copy, Debug)]
     pub struct LogService;
 
@@ -388,10 +388,10 @@ pub mod log_gorums {
         }
     }
 
-    /// A [`LogReplica`] as a service of a server.
+    /// Wraps a [`LogReplica`] so that it can be added to a server.
     pub type LogReplicaServer = gorums_runtime::server::ReplicaServer<LogService>;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `log.Log/Propose`
         #[derive(Clone, Copy, Debug)]
@@ -559,35 +559,35 @@ pub mod snapshots_client {
     }
 }
 
-/// Quorum calls and node calls of the service `log.Snapshots`.
+/// Quorum calls and single-node calls for the `log.Snapshots` service.
 pub mod snapshots_gorums {
     #![allow(dead_code)]
 
-    /// The service `log.Snapshots` on a configuration of nodes.
+    /// A client that calls the `log.Snapshots` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct SnapshotsConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl SnapshotsConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -595,38 +595,38 @@ pub mod snapshots_gorums {
             self.0.node(id).map(SnapshotsNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = SnapshotsNode> + '_ {
             self.0.nodes().map(SnapshotsNode)
         }
     }
 
-    /// The service `log.Snapshots` on one node.
+    /// A client that calls the `log.Snapshots` service on one node.
     #[derive(Clone, Debug)]
     pub struct SnapshotsNode(gorums_runtime::codegen::NodeCaller);
 
     impl SnapshotsNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::snapshots_client::SnapshotsClient<gorums_runtime::NodeChannel> {
@@ -644,9 +644,9 @@ pub mod snapshots_gorums {
         }
     }
 
-    /// What a replica of the service `log.Snapshots` does with each call.
+    /// The request handlers of a `log.Snapshots` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait SnapshotsReplica: Send + Sync + 'static {
         /// Takes over the commands of another member, however many there are.
         fn install(
@@ -658,7 +658,7 @@ pub mod snapshots_gorums {
         > + Send;
     }
 
-    /// The service `log.Snapshots` as a type.
+    /// The marker type of the `log.Snapshots` service.
     #[derive(Clone, Copy, Debug)]
     pub struct SnapshotsService;
 
@@ -672,12 +672,12 @@ pub mod snapshots_gorums {
         }
     }
 
-    /// A [`SnapshotsReplica`] as a service of a server.
+    /// Wraps a [`SnapshotsReplica`] so that it can be added to a server.
     pub type SnapshotsReplicaServer = gorums_runtime::server::ReplicaServer<
         SnapshotsService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `log.Snapshots/Install`
         #[derive(Clone, Copy, Debug)]
@@ -819,37 +819,37 @@ pub mod follower_client {
     }
 }
 
-/// Quorum calls and node calls of the service `log.Follower`.
+/// Quorum calls and single-node calls for the `log.Follower` service.
 ///
 /// What a client serves to follow the log of a member.
 pub mod follower_gorums {
     #![allow(dead_code)]
 
-    /// The service `log.Follower` on a configuration of nodes.
+    /// A client that calls the `log.Follower` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct FollowerConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl FollowerConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -857,14 +857,14 @@ pub mod follower_gorums {
             self.0.node(id).map(FollowerNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = FollowerNode> + '_ {
             self.0.nodes().map(FollowerNode)
         }
 
-        /// Calls `log.Follower/Appended` on every node; nobody waits for replies.
+        /// Calls `log.Follower/Appended` on every node; there are no replies.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn appended(&self, request: super::Entry) -> gorums_runtime::Multicast {
             gorums_runtime::codegen::MulticastCall::<
                 methods::Appended,
@@ -873,32 +873,32 @@ pub mod follower_gorums {
         }
     }
 
-    /// The service `log.Follower` on one node.
+    /// A client that calls the `log.Follower` service on one node.
     #[derive(Clone, Debug)]
     pub struct FollowerNode(gorums_runtime::codegen::NodeCaller);
 
     impl FollowerNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::follower_client::FollowerClient<gorums_runtime::NodeChannel> {
@@ -906,13 +906,13 @@ pub mod follower_gorums {
         }
     }
 
-    /// What a replica of the service `log.Follower` does with each call.
+    /// The request handlers of a `log.Follower` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait FollowerReplica: Send + Sync + 'static {
         /// Handles `log.Follower/Appended`.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn appended(
             &self,
             ctx: &gorums_runtime::Context,
@@ -920,7 +920,7 @@ pub mod follower_gorums {
         ) -> impl std::future::Future<Output = ()> + Send;
     }
 
-    /// The service `log.Follower` as a type.
+    /// The marker type of the `log.Follower` service.
     #[derive(Clone, Copy, Debug)]
     pub struct FollowerService;
 
@@ -934,12 +934,12 @@ pub mod follower_gorums {
         }
     }
 
-    /// A [`FollowerReplica`] as a service of a server.
+    /// Wraps a [`FollowerReplica`] so that it can be added to a server.
     pub type FollowerReplicaServer = gorums_runtime::server::ReplicaServer<
         FollowerService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `log.Follower/Appended`
         #[derive(Clone, Copy, Debug)]

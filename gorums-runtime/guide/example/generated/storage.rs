@@ -45,13 +45,13 @@ pub struct Agreed {
     pub replicas: u32,
 }
 
-/// Quorum calls and node calls of the service `storage.Storage`.
+/// Quorum calls and single-node calls for the `storage.Storage` service.
 pub mod storage_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `storage.Storage`.
+    /// The quorum functions of the `storage.Storage` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `storage.Storage`",
@@ -59,51 +59,51 @@ pub mod storage_gorums {
         note = "add one with `with_spec`: `StorageConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait StorageQuorumSpec: Send + Sync + 'static {
-        /// Decides [`StorageConfiguration::read`].
+        /// Computes the result of [`StorageConfiguration::read`].
         fn read_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Entry>,
         ) -> Option<super::Entry>;
 
-        /// Decides [`StorageConfiguration::write`].
+        /// Computes the result of [`StorageConfiguration::write`].
         fn write_qf(
             &self,
             request: &super::Entry,
             replies: &mut gorums_runtime::Replies<super::Ack>,
         ) -> Option<super::Ack>;
 
-        /// Decides [`StorageConfiguration::write_shards`].
+        /// Computes the result of [`StorageConfiguration::write_shards`].
         fn write_shards_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Ack>,
         ) -> Option<super::Ack>;
 
-        /// Decides [`StorageConfiguration::read_agreed`].
+        /// Computes the result of [`StorageConfiguration::read_agreed`].
         fn read_agreed_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Entry>,
         ) -> Option<super::Agreed>;
 
-        /// Decides [`StorageConfiguration::write_future`].
+        /// Computes the result of [`StorageConfiguration::write_future`].
         fn write_future_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Ack>,
         ) -> Option<super::Ack>;
 
-        /// Gives the levels of [`StorageConfiguration::read_correctable`].
+        /// Computes the current result and level of [`StorageConfiguration::read_correctable`].
         fn read_correctable_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Entry>,
         ) -> Option<gorums_runtime::Correction<super::Entry>>;
 
-        /// Gives the levels of [`StorageConfiguration::follow`].
+        /// Computes the current result and level of [`StorageConfiguration::follow`].
         fn follow_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Entry>,
         ) -> Option<gorums_runtime::Correction<super::Entry>>;
     }
 
-    /// The service `storage.Storage` on a configuration of nodes.
+    /// A client that calls the `storage.Storage` service on a set of nodes.
     pub struct StorageConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for StorageConfiguration<Q> {
@@ -119,39 +119,39 @@ pub mod storage_gorums {
     }
 
     impl StorageConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> StorageConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`StorageQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`StorageQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> StorageConfiguration<S> {
             StorageConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -159,7 +159,7 @@ pub mod storage_gorums {
             self.0.node(id).map(StorageNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = StorageNode> + '_ {
             self.0.nodes().map(StorageNode)
         }
@@ -175,7 +175,7 @@ pub mod storage_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `storage.Storage/Write` on every node; [`StorageQuorumSpec::write_qf`] decides.
+        /// Calls `storage.Storage/Write` on every node; [`StorageQuorumSpec::write_qf`] computes the result.
         pub fn write(
             &self,
             request: super::Entry,
@@ -186,9 +186,9 @@ pub mod storage_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `storage.Storage/WriteShards` on every node; [`StorageQuorumSpec::write_shards_qf`] decides.
+        /// Calls `storage.Storage/WriteShards` on every node; [`StorageQuorumSpec::write_shards_qf`] computes the result.
         ///
-        /// `per_node` gives each node its own request, or none to skip the node.
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn write_shards(
             &self,
             request: super::Entry,
@@ -203,7 +203,7 @@ pub mod storage_gorums {
             gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
 
-        /// Calls `storage.Storage/ReadAgreed` on every node; [`StorageQuorumSpec::read_agreed_qf`] decides.
+        /// Calls `storage.Storage/ReadAgreed` on every node; [`StorageQuorumSpec::read_agreed_qf`] computes the result.
         pub fn read_agreed(
             &self,
             request: super::Key,
@@ -214,9 +214,9 @@ pub mod storage_gorums {
             gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
-        /// Calls `storage.Storage/WriteFuture` on every node; [`StorageQuorumSpec::write_future_qf`] decides.
+        /// Calls `storage.Storage/WriteFuture` on every node; [`StorageQuorumSpec::write_future_qf`] computes the result.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn write_future(
             &self,
             request: super::Entry,
@@ -236,9 +236,9 @@ pub mod storage_gorums {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
-        /// Calls `storage.Storage/CollectAsync` on every node; the caller says how to aggregate the replies.
+        /// Calls `storage.Storage/CollectAsync` on every node; the caller chooses how to aggregate the replies.
         ///
-        /// The call is sent as soon as the returned value is told how to aggregate the replies.
+        /// The call starts as soon as you choose an aggregation, without being awaited.
         pub fn collect_async(
             &self,
             request: super::Key,
@@ -246,7 +246,7 @@ pub mod storage_gorums {
             gorums_runtime::AsyncCall::new(&self.0, request)
         }
 
-        /// Calls `storage.Storage/History` on every node; the caller says how to aggregate the replies.
+        /// Calls `storage.Storage/History` on every node; the caller chooses how to aggregate the replies.
         pub fn history(
             &self,
             request: super::Key,
@@ -256,7 +256,7 @@ pub mod storage_gorums {
 
         /// All nodes, with levels.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn read_correctable(
             &self,
             request: super::Key,
@@ -271,9 +271,9 @@ pub mod storage_gorums {
                 .start()
         }
 
-        /// Calls `storage.Storage/Follow` on every node; [`StorageQuorumSpec::follow_qf`] gives the levels.
+        /// Calls `storage.Storage/Follow` on every node; [`StorageQuorumSpec::follow_qf`] computes each result and its level.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn follow(
             &self,
             request: super::Key,
@@ -290,7 +290,7 @@ pub mod storage_gorums {
 
         /// All nodes, one way.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn spread(&self, request: super::Entry) -> gorums_runtime::Multicast {
             gorums_runtime::codegen::MulticastCall::<
                 methods::Spread,
@@ -299,27 +299,27 @@ pub mod storage_gorums {
         }
     }
 
-    /// The service `storage.Storage` on one node.
+    /// A client that calls the `storage.Storage` service on one node.
     #[derive(Clone, Debug)]
     pub struct StorageNode(gorums_runtime::codegen::NodeCaller);
 
     impl StorageNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
@@ -332,21 +332,21 @@ pub mod storage_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
-        /// Sends `storage.Storage/Hint` to the node, one way.
+        /// Sends `storage.Storage/Hint` to the node without waiting for a reply.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn hint(&self, request: super::Entry) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Hint>(&self.0, request)
         }
     }
 
-    /// The calls of the service `storage.Storage`, to be implemented by mocks: code that is generic over it is
-    /// tested without replicas.
+    /// The calls of the `storage.Storage` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
-    /// A mock implements the functions that its test needs. The others panic.
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
     pub trait StorageCalls: Send + Sync {
-        /// The same service, with `options` for each call made through the returned value.
+        /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
@@ -354,7 +354,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked("StorageCalls::with_options")
         }
 
-        /// Makes the call [`StorageNode::get`] on `node`.
+        /// Calls [`StorageNode::get`] on `node`.
         fn get(
             &self,
             node: gorums_runtime::NodeId,
@@ -365,7 +365,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked_future("StorageCalls::get")
         }
 
-        /// Makes the call [`StorageNode::hint`] on `node`.
+        /// Calls [`StorageNode::hint`] on `node`.
         fn hint(
             &self,
             node: gorums_runtime::NodeId,
@@ -376,7 +376,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked_future("StorageCalls::hint")
         }
 
-        /// Makes the call [`StorageConfiguration::read`].
+        /// Calls [`StorageConfiguration::read`].
         fn read(
             &self,
             request: super::Key,
@@ -386,7 +386,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked_future("StorageCalls::read")
         }
 
-        /// Makes the call [`StorageConfiguration::write`].
+        /// Calls [`StorageConfiguration::write`].
         fn write(
             &self,
             request: super::Entry,
@@ -396,7 +396,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked_future("StorageCalls::write")
         }
 
-        /// Makes the call [`StorageConfiguration::write_shards`].
+        /// Calls [`StorageConfiguration::write_shards`].
         fn write_shards(
             &self,
             request: super::Entry,
@@ -410,7 +410,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked_future("StorageCalls::write_shards")
         }
 
-        /// Makes the call [`StorageConfiguration::read_agreed`].
+        /// Calls [`StorageConfiguration::read_agreed`].
         fn read_agreed(
             &self,
             request: super::Key,
@@ -420,7 +420,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked_future("StorageCalls::read_agreed")
         }
 
-        /// Makes the call [`StorageConfiguration::write_future`].
+        /// Calls [`StorageConfiguration::write_future`].
         fn write_future(
             &self,
             request: super::Entry,
@@ -430,7 +430,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked_future("StorageCalls::write_future")
         }
 
-        /// Makes the call [`StorageConfiguration::collect`], for the replies that `aggregation` wants.
+        /// Calls [`StorageConfiguration::collect`] and collects replies until `aggregation` is satisfied.
         fn collect(
             &self,
             request: super::Key,
@@ -444,7 +444,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked_future("StorageCalls::collect")
         }
 
-        /// Makes the call [`StorageConfiguration::collect_async`], for the replies that `aggregation` wants.
+        /// Calls [`StorageConfiguration::collect_async`] and collects replies until `aggregation` is satisfied.
         fn collect_async(
             &self,
             request: super::Key,
@@ -458,7 +458,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked_future("StorageCalls::collect_async")
         }
 
-        /// Makes the call [`StorageConfiguration::history`], for the replies that `aggregation` wants.
+        /// Calls [`StorageConfiguration::history`] and collects replies until `aggregation` is satisfied.
         fn history(
             &self,
             request: super::Key,
@@ -472,7 +472,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked_future("StorageCalls::history")
         }
 
-        /// Makes the call [`StorageConfiguration::read_correctable`].
+        /// Calls [`StorageConfiguration::read_correctable`].
         fn read_correctable(
             &self,
             request: super::Key,
@@ -480,7 +480,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked("StorageCalls::read_correctable")
         }
 
-        /// Makes the call [`StorageConfiguration::follow`].
+        /// Calls [`StorageConfiguration::follow`].
         fn follow(
             &self,
             request: super::Key,
@@ -488,7 +488,7 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked("StorageCalls::follow")
         }
 
-        /// Makes the call [`StorageConfiguration::spread`].
+        /// Calls [`StorageConfiguration::spread`].
         fn spread(
             &self,
             request: super::Entry,
@@ -640,9 +640,9 @@ pub mod storage_gorums {
         }
     }
 
-    /// What a replica of the service `storage.Storage` does with each call.
+    /// The request handlers of a `storage.Storage` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait StorageReplica: Send + Sync + 'static {
         /// One node.
         fn get(
@@ -655,7 +655,7 @@ pub mod storage_gorums {
 
         /// Handles `storage.Storage/Hint`.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn hint(
             &self,
             ctx: &gorums_runtime::Context,
@@ -727,7 +727,7 @@ pub mod storage_gorums {
 
         /// Handles `storage.Storage/History`.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn history(
             &self,
             ctx: &gorums_runtime::Context,
@@ -748,7 +748,7 @@ pub mod storage_gorums {
 
         /// Handles `storage.Storage/Follow`.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn follow(
             &self,
             ctx: &gorums_runtime::Context,
@@ -760,7 +760,7 @@ pub mod storage_gorums {
 
         /// All nodes, one way.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn spread(
             &self,
             ctx: &gorums_runtime::Context,
@@ -768,7 +768,7 @@ pub mod storage_gorums {
         ) -> impl std::future::Future<Output = ()> + Send;
     }
 
-    /// The service `storage.Storage` as a type.
+    /// The marker type of the `storage.Storage` service.
     #[derive(Clone, Copy, Debug)]
     pub struct StorageService;
 
@@ -795,12 +795,12 @@ pub mod storage_gorums {
         }
     }
 
-    /// A [`StorageReplica`] as a service of a server.
+    /// Wraps a [`StorageReplica`] so that it can be added to a server.
     pub type StorageReplicaServer = gorums_runtime::server::ReplicaServer<
         StorageService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `storage.Storage/Get`
         #[derive(Clone, Copy, Debug)]

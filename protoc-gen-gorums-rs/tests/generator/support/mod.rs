@@ -1,4 +1,4 @@
-//! The plugin, run by the real protoc.
+//! Runs the plugin through protoc.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -9,7 +9,7 @@ pub(crate) mod protoc;
 pub(crate) use protoc::golden;
 use protoc::protoc;
 
-/// What protoc and the plugin make of .proto files: the generated files by name, or what is printed.
+/// Returns the generated files by name, or stderr on failure. Panics on a warning.
 pub(crate) fn generate(
     directory: &Path,
     protos: &[&str],
@@ -36,7 +36,7 @@ pub(crate) fn generate(
     Ok(files)
 }
 
-/// The names of the files in the directory that end in `.{extension}`, without it.
+/// Returns the stems of the files in `directory` that have this extension.
 pub(crate) fn names(directory: &Path, extension: &str) -> BTreeSet<String> {
     let files = fs::read_dir(directory).expect("the golden files");
     let paths = files.map(|file| file.expect("an entry").path());
@@ -51,7 +51,7 @@ pub(crate) fn names(directory: &Path, extension: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// Adds the files of the directory, whose names begin with `prefix`.
+/// Reads `directory` recursively into `files`, prepending `prefix` to each name.
 fn read_all(directory: &Path, prefix: &str, files: &mut BTreeMap<String, String>) {
     for entry in fs::read_dir(directory).expect("the output directory") {
         let path = entry.expect("an entry").path();

@@ -1,19 +1,19 @@
-//! The real protoc.
+//! Runs the vendored protoc.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// The directory of the golden files.
+/// Returns the directory of the golden files.
 pub(crate) fn golden() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../golden")
 }
 
-/// Runs protoc on .proto files of the directory.
+/// Runs protoc with `directory` on the include path.
 pub(crate) fn protoc(directory: &Path, arguments: impl IntoIterator<Item = String>) -> Output {
     let protoc = protoc_bin_vendored::protoc_bin_path().expect("a protoc for this machine");
     let google = protoc_bin_vendored::include_path().expect("its include files");
-    // The golden protos import gorums.proto by its name here and by its name in Go.
+    // The golden protos import gorums.proto both directly and by its Go import path.
     let gorums = tempfile::tempdir().expect("a temporary directory");
     let in_go = gorums.path().join("github.com/relab/gorums");
     for directory in [gorums.path(), &in_go] {
