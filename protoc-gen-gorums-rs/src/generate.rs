@@ -3,10 +3,10 @@
 use prost_types::MethodDescriptorProto;
 
 use crate::cargo_crate::{self, Features, feature_name};
-use crate::check::check;
+use crate::check::{check, unmatched_paths};
 use crate::descriptor::{Source, Sources};
 use crate::docs::{self, Deprecated, Docs};
-use crate::lower::lower;
+use crate::lower::{Aliases, lower};
 use crate::messages;
 use crate::model::{self, Package, Service};
 use crate::output::{self, GeneratedFile, Included};
@@ -27,6 +27,20 @@ pub fn generate<B: AsRef<[u8]>>(
     files_to_generate: &[String],
     parameters: &Parameters,
 ) -> Result<Vec<GeneratedFile>, Problems> {
+    generate_with_warnings(files, files_to_generate, parameters, drop)
+}
+
+/// Like [`generate`], but also calls `warn` for each likely mistake, such as a parameter path that matches nothing.
+///
+/// # Errors
+///
+/// Returns every problem found in the files and the parameters.
+pub fn generate_with_warnings<B: AsRef<[u8]>>(
+    files: &[B],
+    files_to_generate: &[String],
+    parameters: &Parameters,
+    warn: impl FnMut(Problem),
+) -> Result<Vec<GeneratedFile>, Problems> {
     let wrong: Problems = parameters
         .check()
         .iter()
@@ -34,10 +48,35 @@ pub fn generate<B: AsRef<[u8]>>(
         .collect();
     wrong.into_result()?;
     let sources = Sources::decode(files, files_to_generate)?;
+    let unmatched = unmatched_paths(&sources, parameters).into_iter();
+    unmatched
+        .chain(empty_input(&sources, parameters))
+        .for_each(warn);
     generate_sources(&sources, parameters).map_err(|mut problems| {
         problems.sort(sources.iter().map(Source::name));
         problems
     })
+}
+
+/// Returns a warning if the input declares nothing. protoc reads a file that way if a comment never ends.
+fn empty_input(sources: &Sources, parameters: &Parameters) -> Option<Problem> {
+    let files: Vec<_> = sources
+        .packages(parameters)
+        .into_values()
+        .flatten()
+        .collect();
+    let is_empty = files.iter().all(|Source { proto, .. }| {
+        proto.message_type.is_empty()
+            && proto.enum_type.is_empty()
+            && proto.service.is_empty()
+            && proto.extension.is_empty()
+            && proto.public_dependency.is_empty()
+    });
+    let text = "no messages, enums or services found; if the file has CR-only line endings, convert them to LF";
+    files
+        .first()
+        .filter(|_| is_empty)
+        .map(|file| Problem::in_file(file.name(), text))
 }
 
 fn generate_sources(
@@ -48,13 +87,24 @@ fn generate_sources(
     let mut of_messages = Problems::default();
     let packages = model::read(sources, parameters, &mut problems);
     let files = packages.iter().flat_map(|package| &package.files);
-    let mut wanted: Vec<_> = files
-        .map(|source| lower(source, &mut of_messages))
+    let aliases = Aliases::new(sources);
+    let mut lowered: Vec<_> = files
+        .map(|source| lower(source, &aliases, &mut of_messages))
         .collect();
+    let wanted_len = lowered.len();
+    for source in sources.iter() {
+        if packages
+            .iter()
+            .all(|package| package.name != source.package())
+        {
+            // Imported packages are not generated here, so their problems do not count.
+            lowered.push(lower(source, &aliases, &mut Problems::default()));
+        }
+    }
     check(
         &packages,
         sources,
-        &wanted,
+        &lowered,
         parameters,
         &mut problems,
         &mut of_messages,
@@ -65,16 +115,7 @@ fn generate_sources(
     }
     problems.into_result()?;
 
-    // Of files that are not generated here, only the names matter.
-    let is_other = |source: &&Source| {
-        packages
-            .iter()
-            .all(|package| package.name != source.package())
-    };
-    let others = sources.iter().filter(is_other);
-    let others: Vec<_> = others
-        .map(|source| lower(source, &mut Problems::default()))
-        .collect();
+    let (wanted, others) = lowered.split_at_mut(wanted_len);
     let services = packages.iter().flat_map(|package| &package.services);
     let declared = wanted.iter_mut().flat_map(|file| &mut file.service);
     for (service, declared) in services.zip(declared) {
@@ -82,10 +123,10 @@ fn generate_sources(
     }
     let mut docs = Docs::default();
     let deprecated = Deprecated::new(sources);
-    for file in &mut wanted {
+    for file in wanted.iter_mut() {
         docs::complete(file, &parameters.disable_comments, &deprecated, &mut docs);
     }
-    let mut generated = messages::generate(&wanted, &others, parameters)?;
+    let mut generated = messages::generate(wanted, others, parameters)?;
     generated.document(&docs);
 
     let mut problems = Problems::default();

@@ -21,7 +21,7 @@ mod descriptor;
 mod docs;
 mod emit;
 mod generate;
-mod groups;
+mod graph;
 mod lower;
 mod messages;
 mod model;
@@ -32,12 +32,11 @@ mod parameters;
 mod plugin;
 mod problem;
 mod problems;
-mod reachable;
 #[cfg(test)]
 mod testing;
 
 pub use descriptor::split_descriptor_set;
-pub use generate::generate;
+pub use generate::{generate, generate_with_warnings};
 pub use output::GeneratedFile;
 pub use parameters::{ParameterError, ParameterErrors, Parameters};
 pub use plugin::{RequestError, respond};

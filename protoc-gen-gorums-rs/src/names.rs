@@ -80,6 +80,14 @@ pub(crate) fn package_modules(package: &str) -> Vec<String> {
         .collect()
 }
 
+/// Returns whether `rust_type` is a primitive type that implements `prost::Message`.
+pub(crate) fn is_primitive(rust_type: &str) -> bool {
+    matches!(
+        rust_type,
+        "()" | "bool" | "f32" | "f64" | "i32" | "i64" | "u32" | "u64"
+    )
+}
+
 fn escape_keyword(name: String) -> String {
     match name.as_str() {
         "abstract" | "as" | "async" | "await" | "become" | "box" | "break" | "const"

@@ -8,7 +8,7 @@ use prost_types::compiler::code_generator_response::File;
 use thiserror::Error;
 
 use crate::descriptor::mirror;
-use crate::generate::generate;
+use crate::generate::generate_with_warnings;
 use crate::lower::{MAXIMUM_EDITION, MINIMUM_EDITION};
 use crate::output::GeneratedFile;
 use crate::parameters::Parameters;
@@ -91,8 +91,14 @@ fn mark(files: &mut Vec<GeneratedFile>, protos: &[String]) {
 
 fn answer(request: &mirror::Request) -> Result<Vec<GeneratedFile>, String> {
     let parameters = Parameters::parse(&request.parameter).map_err(|errors| errors.to_string())?;
-    generate(&request.proto_file, &request.file_to_generate, &parameters)
-        .map_err(|problems| problems.to_string())
+    let warn = |warning| eprintln!("protoc-gen-rust-gorums: warning: {warning}");
+    generate_with_warnings(
+        &request.proto_file,
+        &request.file_to_generate,
+        &parameters,
+        warn,
+    )
+    .map_err(|problems| problems.to_string())
 }
 
 #[cfg(test)]

@@ -15,8 +15,11 @@ golden! {
     comments
     correctables
     deprecated
+    derives
     edition_2023
     edition_2024
+    edition_migrated
+    extern_types
     futures
     keywords
     kitchen_sink

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use crate::descriptor::Sources;
+use crate::graph::reachable;
 use crate::parameters::Parameters;
-use crate::reachable::reachable;
 
 /// The feature that enables all packages.
 pub(super) const ALL: &str = "proto_full";

@@ -8,7 +8,7 @@ use prost_types::{
 };
 
 use super::{Named, Scope};
-use crate::descriptor::{Element, Source, is_map_entry};
+use crate::descriptor::{Element, Source, in_oneof, is_map_entry};
 use crate::names;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
@@ -109,10 +109,13 @@ impl<'a> Walk<'a> {
         fields: &mut Scope,
         module: &mut Scope,
     ) {
+        let mut members = message.fields();
+        members.retain(|field| in_oneof(field.proto));
         for (oneof, index) in message.oneofs().iter().zip(0..) {
-            let mut variants = message.fields();
-            variants
-                .retain(|field| in_oneof(field.proto) && field.proto.oneof_index == Some(index));
+            let variants: Vec<_> = members
+                .iter()
+                .filter(|field| field.proto.oneof_index == Some(index))
+                .collect();
             if variants.is_empty() {
                 continue;
             }
@@ -125,7 +128,7 @@ impl<'a> Walk<'a> {
             let mut scope = Scope::default();
             for field in variants {
                 let name = field.proto.name();
-                if let Some(named) = self.named("field", &field, name) {
+                if let Some(named) = self.named("field", field, name) {
                     scope.item(names::upper_camel(name), &named, self.problems);
                 }
             }
@@ -147,11 +150,10 @@ impl<'a> Walk<'a> {
         if let Some(entry) = entry {
             let mut fields = entry.proto.field.iter();
             let to_enum = fields.any(|field| field.number() == 2 && field.r#type() == Type::Enum);
-            return match to_enum {
-                true if bare != name => None,
-                true => Some(vec![format!("get_{name}"), format!("insert_{name}")]),
-                false => Some(Vec::new()),
-            };
+            if !to_enum {
+                return Some(Vec::new());
+            }
+            return (bare == name).then(|| vec![format!("get_{name}"), format!("insert_{name}")]);
         }
         let is_optional =
             field.proto3_optional() || (self.is_proto2 && field.label() == Label::Optional);
@@ -186,11 +188,6 @@ impl<'a> Walk<'a> {
             }
         }
     }
-}
-
-/// Returns whether `field` is in a real oneof, not the synthetic oneof of a proto3 `optional` field.
-fn in_oneof(field: &FieldDescriptorProto) -> bool {
-    field.oneof_index.is_some() && !field.proto3_optional()
 }
 
 /// Returns the name of a oneof's Rust enum.

@@ -5,6 +5,7 @@
 
 mod messages;
 mod packages;
+mod paths;
 mod references;
 mod required;
 mod scope;
@@ -17,6 +18,7 @@ use crate::model::Package;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
 
+pub(crate) use paths::unmatched_paths;
 use scope::{Named, Scope};
 
 /// Runs all checks. `lowered` starts with the files of `packages`, in order, followed by their imports. Problems that
@@ -31,7 +33,8 @@ pub(crate) fn check(
 ) {
     packages::check(packages, sources, parameters, problems);
     references::check(packages, sources, problems);
-    required::check(packages, sources, of_messages);
+    paths::check_primitives(sources, parameters, problems);
+    required::check(packages, lowered, of_messages);
     let mut lowered = lowered.iter();
     for package in packages {
         let mut scope = packages::scope(package, sources, parameters);

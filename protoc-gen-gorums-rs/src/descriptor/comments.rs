@@ -19,10 +19,12 @@ pub(crate) fn in_utf8(descriptor: &[u8]) -> Result<Vec<u8>, DecodeError> {
         ];
         let comments = comments.into_iter().flatten();
         for comment in comments.chain(&mut location.leading_detached_comments) {
-            if std::str::from_utf8(comment).is_err() {
-                let latin_1: String = comment.iter().copied().map(char::from).collect();
-                *comment = latin_1.into_bytes();
+            let mut text = String::with_capacity(comment.len());
+            for chunk in comment.utf8_chunks() {
+                text.push_str(chunk.valid());
+                text.extend(chunk.invalid().iter().copied().map(char::from));
             }
+            *comment = text.into_bytes();
         }
     }
     Ok(file.encode_to_vec())

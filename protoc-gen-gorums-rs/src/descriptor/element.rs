@@ -1,5 +1,6 @@
 //! Traverses the declarations of a file.
 
+use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{
     DescriptorProto, EnumDescriptorProto, EnumValueDescriptorProto, FieldDescriptorProto,
     FileDescriptorProto, MessageOptions, MethodDescriptorProto, OneofDescriptorProto,
@@ -83,6 +84,15 @@ impl<'a> Element<'a, DescriptorProto> {
         self.inner(4, &self.proto.enum_type, EnumDescriptorProto::name)
     }
 
+    /// Returns the name that `boxed` and `field_attribute` match. Unlike the full name, it includes the field's oneof.
+    pub(crate) fn field_path(&self, field: &FieldDescriptorProto) -> String {
+        let index = field.oneof_index.filter(|_| in_oneof(field));
+        match index.and_then(|index| self.proto.oneof_decl.get(usize::try_from(index).ok()?)) {
+            Some(oneof) => format!("{}.{}.{}", self.full_name, oneof.name(), field.name()),
+            None => qualified(&self.full_name, field.name()),
+        }
+    }
+
     pub(crate) fn oneofs(&self) -> Vec<Element<'a, OneofDescriptorProto>> {
         self.inner(8, &self.proto.oneof_decl, OneofDescriptorProto::name)
     }
@@ -104,4 +114,16 @@ impl<'a> Element<'a, ServiceDescriptorProto> {
 pub(crate) fn is_map_entry(message: &DescriptorProto) -> bool {
     let options = message.options.as_ref();
     options.is_some_and(MessageOptions::map_entry)
+}
+
+/// Returns whether `field` is in a real oneof, not the synthetic oneof of a proto3 `optional` field.
+pub(crate) fn in_oneof(field: &FieldDescriptorProto) -> bool {
+    field.oneof_index.is_some() && !field.proto3_optional()
+}
+
+/// Returns the full name of the message or group that a singular field stores inline.
+pub(crate) fn embedded_message(field: &FieldDescriptorProto) -> Option<&str> {
+    let is_message = matches!(field.r#type(), Type::Message | Type::Group);
+    (is_message && field.label() != Label::Repeated)
+        .then(|| field.type_name().trim_start_matches('.'))
 }

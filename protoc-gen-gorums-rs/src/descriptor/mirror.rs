@@ -40,8 +40,6 @@ pub(crate) struct ResponseEditions {
 pub(crate) struct File {
     #[prost(message, repeated, tag = "4")]
     pub(crate) message_type: Vec<MessageType>,
-    #[prost(message, repeated, tag = "5")]
-    pub(crate) enum_type: Vec<EnumType>,
     #[prost(message, repeated, tag = "6")]
     pub(crate) service: Vec<Service>,
     #[prost(message, optional, tag = "8")]
@@ -121,8 +119,6 @@ pub(crate) struct MessageType {
     pub(crate) field: Vec<Field>,
     #[prost(message, repeated, tag = "3")]
     pub(crate) nested_type: Vec<MessageType>,
-    #[prost(message, repeated, tag = "4")]
-    pub(crate) enum_type: Vec<EnumType>,
     #[prost(message, repeated, tag = "8")]
     pub(crate) oneof_decl: Vec<Oneof>,
     #[prost(message, optional, tag = "7")]
@@ -141,13 +137,6 @@ pub(crate) struct Field {
 pub(crate) struct Oneof {
     #[prost(message, optional, tag = "2")]
     pub(crate) options: Option<OneofOptions>,
-}
-
-/// `google.protobuf.EnumDescriptorProto`.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct EnumType {
-    #[prost(message, optional, tag = "3")]
-    pub(crate) options: Option<EnumOptions>,
 }
 
 /// `google.protobuf.ServiceDescriptorProto`.
@@ -189,7 +178,6 @@ options! {
     MessageType: MessageOptions = "12",
     Field: FieldOptions = "21",
     Oneof: OneofOptions = "1",
-    EnumType: EnumOptions = "7",
 }
 
 /// `google.protobuf.FeatureSet`, reduced to the features that affect generated code.
@@ -197,12 +185,8 @@ options! {
 pub(crate) struct FeatureSet {
     #[prost(int32, optional, tag = "1")]
     pub(crate) field_presence: Option<i32>,
-    #[prost(int32, optional, tag = "2")]
-    pub(crate) enum_type: Option<i32>,
     #[prost(int32, optional, tag = "3")]
     pub(crate) repeated_field_encoding: Option<i32>,
-    #[prost(int32, optional, tag = "4")]
-    pub(crate) utf8_validation: Option<i32>,
     #[prost(int32, optional, tag = "5")]
     pub(crate) message_encoding: Option<i32>,
 }

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::{Source, comments, mirror};
+use crate::graph::reachable;
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
-use crate::reachable::reachable;
 
 use prost::{DecodeError, Message};
 use prost_types::FileDescriptorProto;

@@ -4,6 +4,8 @@ use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
 use syn::Type;
 
+use crate::names::is_primitive;
+
 /// The Rust type of a message, relative to a service's module.
 #[derive(Clone, Debug)]
 pub(crate) struct RustType {
@@ -53,11 +55,6 @@ fn slice(path: &str, prost_path: &str) -> Option<TokenStream> {
         "::alloc::vec::Vec<u8>" => Some(quote!(&[u8])),
         _ => None,
     }
-}
-
-/// Whether it is a type that prost uses for the wrappers of `google.protobuf`.
-fn is_primitive(name: &str) -> bool {
-    matches!(name, "bool" | "f32" | "f64" | "i32" | "i64" | "u32" | "u64")
 }
 
 impl ToTokens for RustType {

@@ -6,9 +6,7 @@ use crate::descriptor::mirror::FeatureSet;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Features {
     pub(super) presence: Presence,
-    pub(super) closed_enum: bool,
     pub(super) packed: bool,
-    pub(super) verifies_utf8: bool,
     pub(super) delimited: bool,
 }
 
@@ -24,9 +22,7 @@ impl Features {
     /// The defaults of editions 2023 and 2024.
     pub(super) const EDITIONS: Self = Self {
         presence: Presence::Explicit,
-        closed_enum: false,
         packed: true,
-        verifies_utf8: true,
         delimited: false,
     };
 
@@ -40,9 +36,7 @@ impl Features {
                 Some(3) => Presence::LegacyRequired,
                 _ => self.presence,
             },
-            closed_enum: choose(own.enum_type, self.closed_enum, 2, 1),
             packed: choose(own.repeated_field_encoding, self.packed, 1, 2),
-            verifies_utf8: choose(own.utf8_validation, self.verifies_utf8, 2, 3),
             delimited: choose(own.message_encoding, self.delimited, 2, 1),
         }
     }
@@ -68,7 +62,7 @@ mod tests {
             ..Default::default()
         }));
         assert_eq!(outer.presence, Presence::Implicit);
-        assert!(!outer.packed && outer.verifies_utf8 && !outer.closed_enum && !outer.delimited);
+        assert!(!outer.packed && !outer.delimited);
         assert_eq!(outer.with(None), outer);
 
         let inner = outer.with(Some(FeatureSet {
@@ -88,16 +82,12 @@ mod tests {
     fn every_feature_can_be_set() {
         let all = Features::EDITIONS.with(Some(FeatureSet {
             field_presence: Some(3),
-            enum_type: Some(2),
             repeated_field_encoding: Some(2),
-            utf8_validation: Some(3),
             message_encoding: Some(2),
         }));
         let expected = Features {
             presence: Presence::LegacyRequired,
-            closed_enum: true,
             packed: false,
-            verifies_utf8: false,
             delimited: true,
         };
         assert_eq!(all, expected);

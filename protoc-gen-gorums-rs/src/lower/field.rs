@@ -1,50 +1,35 @@
 //! Lowers one field.
 
+use prost_types::FieldDescriptorProto;
 use prost_types::field_descriptor_proto::{Label, Type};
-use prost_types::{FieldDescriptorProto, FieldOptions};
 
 use super::features::{Features, Presence};
 
-/// Converts a field of an edition to proto3, and reports what has no counterpart there.
-pub(super) fn lower(
-    field: &mut FieldDescriptorProto,
-    features: Features,
-    is_map: bool,
-) -> Vec<&'static str> {
-    let mut wrong = Vec::new();
-    let is_message = matches!(field.r#type(), Type::Message | Type::Group);
-    match field.label() {
-        Label::Repeated if !is_map && !features.packed => {
+/// Expresses a field's features as the label, type and options that prost-build understands.
+pub(super) fn lower(field: &mut FieldDescriptorProto, features: Features, is_map: bool) {
+    if is_map {
+        return;
+    }
+    if features.delimited && field.r#type() == Type::Message {
+        field.set_type(Type::Group);
+    }
+    if field.label() == Label::Repeated {
+        if !features.packed {
             field
                 .options
-                .get_or_insert_with(FieldOptions::default)
+                .get_or_insert_default()
                 .packed
                 .get_or_insert(false);
         }
-        Label::Repeated => {}
-        // The fields of a oneof always have presence.
-        _ if field.oneof_index.is_some() => {}
-        _ => match features.presence {
-            Presence::Explicit if !is_message => field.proto3_optional = Some(true),
-            Presence::Explicit | Presence::Implicit => {}
-            Presence::LegacyRequired => wrong.push(
-                "required fields are not supported in editions; \
-                 remove `features.field_presence = LEGACY_REQUIRED`, or use a proto2 file",
-            ),
-        },
+    } else if field.oneof_index.is_none() {
+        match (features.presence, field.r#type()) {
+            (Presence::LegacyRequired, _) => field.set_label(Label::Required),
+            // prost-build makes messages optional by itself, but not groups.
+            (_, Type::Message) => {}
+            (Presence::Explicit, _) | (_, Type::Group) => field.proto3_optional = Some(true),
+            (Presence::Implicit, _) => {}
+        }
     }
-    if is_message && !is_map && features.delimited {
-        wrong.push(
-            "delimited messages are not supported; remove `features.message_encoding = DELIMITED`",
-        );
-    }
-    if field.r#type() == Type::String && !features.verifies_utf8 {
-        wrong.push(
-            "strings that are not UTF-8 are not supported; \
-             remove `features.utf8_validation = NONE`, or use `bytes`",
-        );
-    }
-    wrong
 }
 
 /// Normalizes a floating-point default, because protoc and protox format it differently.
@@ -79,7 +64,8 @@ mod tests {
             presence: Presence::LegacyRequired,
             ..Features::EDITIONS
         };
-        assert!(lower(&mut field, required, false).is_empty());
+        lower(&mut field, required, false);
+        assert_eq!(field.label(), Label::Optional);
         assert!(!field.proto3_optional());
     }
 

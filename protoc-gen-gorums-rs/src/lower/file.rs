@@ -2,11 +2,11 @@
 
 use std::collections::HashSet;
 
-use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto};
+use prost_types::{DescriptorProto, FileDescriptorProto};
 
 use super::features::Features;
-use super::field;
-use crate::descriptor::{Element, Source, is_map_entry, mirror};
+use super::{Aliases, field};
+use crate::descriptor::{Source, is_map_entry, mirror, qualified};
 use crate::problem::Problem;
 use crate::problems::Problems;
 
@@ -16,9 +16,12 @@ pub(crate) const MINIMUM_EDITION: i32 = 998;
 pub(crate) const MAXIMUM_EDITION: i32 = 1001;
 const EDITION_2023: i32 = 1000;
 
-/// Converts the file for prost-build, and reports what has no counterpart there. Such elements become something
-/// similar, because types need names even if their code is not generated.
-pub(crate) fn lower(source: &Source, problems: &mut Problems) -> FileDescriptorProto {
+/// Converts a file for prost-build, and reports an unsupported syntax or edition.
+pub(crate) fn lower(
+    source: &Source,
+    aliases: &Aliases<'_>,
+    problems: &mut Problems,
+) -> FileDescriptorProto {
     let mut file = source.proto.clone();
     let features = features(source, problems);
     // An empty package name makes prost-build panic.
@@ -29,14 +32,12 @@ pub(crate) fn lower(source: &Source, problems: &mut Problems) -> FileDescriptorP
         _ => Some("proto3".to_owned()),
     };
 
-    let mut lowering = Lowering { source, problems };
-    let declared = source.element();
-    let messages = file.message_type.iter_mut().zip(declared.messages());
-    for ((message, declared), mirror) in messages.zip(&source.mirror.message_type) {
-        lowering.message(message, &declared, mirror, features);
-    }
-    for (item, mirror) in declared.enums().iter().zip(&source.mirror.enum_type) {
-        lowering.enumeration(item, mirror, features);
+    for (message, mirror) in file
+        .message_type
+        .iter_mut()
+        .zip(&source.mirror.message_type)
+    {
+        lower_message(source.package(), message, mirror, features, aliases);
     }
     file
 }
@@ -64,62 +65,34 @@ fn features(source: &Source, problems: &mut Problems) -> Option<Features> {
     }
 }
 
-struct Lowering<'a> {
-    source: &'a Source,
-    problems: &'a mut Problems,
-}
-
-impl Lowering<'_> {
-    fn message(
-        &mut self,
-        message: &mut DescriptorProto,
-        declared: &Element<'_, DescriptorProto>,
-        mirror: &mirror::MessageType,
-        features: Option<Features>,
-    ) {
-        let features = features.map(|outer| outer.with(mirror.features()));
-        let entries = declared.messages().into_iter();
-        let entries = entries.filter(|nested| is_map_entry(nested.proto));
-        let entries: HashSet<_> = entries
-            .map(|entry| format!(".{}", entry.full_name))
-            .collect();
-        let fields = message.field.iter_mut().zip(declared.fields());
-        for ((field, declared), own) in fields.zip(&mirror.field) {
-            field::normalize_default(field);
-            let Some(features) = features else { continue };
-            let oneof = field
-                .oneof_index
-                .and_then(|index| usize::try_from(index).ok());
-            let oneof = oneof.and_then(|index| mirror.oneof_decl.get(index)?.features());
-            let features = features.with(oneof).with(own.features());
-            let is_map = entries.contains(field.type_name());
-            for what in field::lower(field, features, is_map) {
-                self.problems.push(self.source.problem_of(&declared, what));
-            }
-        }
-        let nested = message.nested_type.iter_mut().zip(declared.messages());
-        for ((nested, declared), mirror) in nested.zip(&mirror.nested_type) {
-            // The fields of a map's entry are always present and always length-prefixed.
-            if !is_map_entry(nested) {
-                self.message(nested, &declared, mirror, features);
-            }
-        }
-        for (item, mirror) in declared.enums().iter().zip(&mirror.enum_type) {
-            self.enumeration(item, mirror, features);
+fn lower_message(
+    scope: &str,
+    message: &mut DescriptorProto,
+    mirror: &mirror::MessageType,
+    features: Option<Features>,
+    aliases: &Aliases<'_>,
+) {
+    let name = qualified(scope, message.name());
+    let features = features.map(|outer| outer.with(mirror.features()));
+    let mut map_entries = HashSet::new();
+    for (nested, mirror) in message.nested_type.iter_mut().zip(&mirror.nested_type) {
+        // The fields of a map entry are always present and length-prefixed, whatever the features.
+        if is_map_entry(nested) {
+            map_entries.insert(format!(".{name}.{}", nested.name()));
+        } else {
+            lower_message(&name, nested, mirror, features, aliases);
         }
     }
-
-    fn enumeration(
-        &mut self,
-        item: &Element<'_, EnumDescriptorProto>,
-        mirror: &mirror::EnumType,
-        features: Option<Features>,
-    ) {
-        if features.is_some_and(|outer| outer.with(mirror.features()).closed_enum) {
-            let what = "closed enums are not supported in editions; \
-                        remove `features.enum_type = CLOSED`, or declare the enum in a proto2 file";
-            self.problems.push(self.source.problem_of(item, what));
-        }
+    for (field, own) in message.field.iter_mut().zip(&mirror.field) {
+        field::normalize_default(field);
+        aliases.resolve_default(field);
+        let Some(features) = features else { continue };
+        let oneof = field
+            .oneof_index
+            .and_then(|index| usize::try_from(index).ok());
+        let oneof = oneof.and_then(|index| mirror.oneof_decl.get(index)?.features());
+        let is_map = map_entries.contains(field.type_name());
+        field::lower(field, features.with(oneof).with(own.features()), is_map);
     }
 }
 
@@ -154,7 +127,7 @@ mod tests {
 
     fn lowered(source: &Source) -> (FileDescriptorProto, String) {
         let mut problems = Problems::default();
-        let file = lower(source, &mut problems);
+        let file = lower(source, &Aliases::default(), &mut problems);
         (file, problems.to_string())
     }
 

@@ -9,7 +9,7 @@ use prost_types::field_descriptor_proto::{Label, Type};
 
 use super::MethodOption;
 use crate::descriptor::{Source, Sources, Value, qualified, read_fields};
-use crate::reachable::reachable;
+use crate::graph::reachable;
 
 const EXTENDEE: &str = ".google.protobuf.MethodOptions";
 

@@ -71,7 +71,8 @@ fn deeper(tokens: TokenStream, in_attribute: bool) -> TokenStream {
     for token in tokens {
         let text = token.to_string();
         match token {
-            TokenTree::Ident(ident) if ident == "super" && last != ":" => {
+            // `::` continues a path, but a single `:` precedes a field's type.
+            TokenTree::Ident(ident) if ident == "super" && !(before == ":" && last == ":") => {
                 result.extend(quote!(super::#ident));
             }
             TokenTree::Group(group) => {
@@ -117,6 +118,7 @@ mod tests {
                 pub b: HashMap<String, i32>,
                 #[prost(string, tag = "3", default = "super::")]
                 pub c: old::C,
+                pub required: super::A,
             }
             impl Name for Old {}
             pub struct New;
@@ -141,6 +143,7 @@ mod tests {
                     pub b: HashMap<String, i32>,
                     #[prost(string, tag = "3", default = "super::")]
                     pub c: old::C,
+                    pub required: super::super::A,
                 }
             }
         };

@@ -1,10 +1,16 @@
 //! Adjusts the attributes of prost-build's output so that it compiles without warnings.
 
-use syn::{Attribute, Field, Item, parse_quote};
+use syn::{Attribute, Field, Item, ItemEnum, ItemStruct, parse_quote};
+
+use super::derives;
 
 /// Adjusts `items`, which are in the module named `around`. `has_usual_prost` is true if prost is at `::prost`.
 pub(super) fn add(items: &mut [Item], around: Option<&str>, has_usual_prost: bool) {
     for item in items {
+        if let Item::Struct(ItemStruct { attrs, .. }) | Item::Enum(ItemEnum { attrs, .. }) = item {
+            let skips_debug = has_prost(attrs, "skip_debug");
+            derives::deduplicate(attrs, skips_debug);
+        }
         match item {
             // prost's derived `Debug` for a `BTreeMap` ignores `prost_path`.
             Item::Struct(message) if !has_usual_prost => {

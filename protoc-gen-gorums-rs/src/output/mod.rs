@@ -1,6 +1,7 @@
 //! Names, assembles and formats the output files.
 
 mod deprecated;
+mod derives;
 mod file;
 mod include;
 mod insertion;

@@ -4,7 +4,8 @@
 //! make prost-build or tonic-build panic, or lead to code that does not parse.
 
 use super::kind::{PROTO_PATH, RUST_PATH};
-use super::{ParameterError, ParameterErrors, Parameters};
+use super::{ParameterError, ParameterErrors, Parameters, Traits};
+use crate::names::is_primitive;
 
 /// The crates that ship with Rust.
 const BUILT_IN: [&str; 5] = ["alloc", "core", "proc_macro", "std", "test"];
@@ -36,10 +37,12 @@ impl Parameters {
         }
         for (index, (path, rust)) in self.extern_path.iter().enumerate() {
             let value = || format!("{path}={rust}");
-            let good =
-                is_path(path) && path.len() > 1 && path.starts_with('.') && is_rust_path(rust);
+            let good = is_path(path)
+                && path.len() > 1
+                && path.starts_with('.')
+                && (is_rust_path(rust) || is_primitive(rust));
             let expected = "a full proto path, such as `.package.Message`, and a Rust path that starts \
-                            with `::` or `crate`";
+                            with `::` or `crate`, or a primitive type such as `()`";
             check("extern_path", value(), good, expected);
             let first = self.extern_path[..index]
                 .iter()
@@ -67,6 +70,11 @@ impl Parameters {
                 let expected = "a proto path and a Rust attribute, such as `.=#[derive(Eq)]`";
                 check(name, format!("{path}={attribute}"), good, expected);
             }
+        }
+        for (path, traits) in &self.extern_traits {
+            let good = is_path(path) && Traits::parse(traits).is_some();
+            let expected = "a proto path and `none`, `Copy`, `Eq+Hash` or `Copy+Eq+Hash`";
+            check("extern_traits", format!("{path}={traits}"), good, expected);
         }
         for (path, domain) in &self.type_name_domain {
             let good = is_path(path) && !domain.contains(['"', '\\']);

@@ -10,7 +10,9 @@ mod kind;
 mod parse;
 mod pattern;
 mod set;
+mod traits;
 
 pub use error::{ParameterError, ParameterErrors};
 pub(crate) use pattern::{any_matches, matches};
 pub use set::Parameters;
+pub(crate) use traits::Traits;

@@ -143,7 +143,7 @@ mod tests {
              everything\n\
              parameter `type_attribute`: `.` is not valid; expected PATH=ATTR\n\
              parameter `extern_path`: `a=b` is not valid; expected a full proto path, such as `.package.Message`, and \
-             a Rust path that starts with `::` or `crate`\n\
+             a Rust path that starts with `::` or `crate`, or a primitive type such as `()`\n\
              parameter `default_package_filename`: `` is not valid; expected a relative file name"
         );
     }

@@ -1,6 +1,7 @@
 //! The parameters and their values.
 
 use super::kind::Kind;
+use super::{Traits, matches};
 
 /// The default include file of a generated crate.
 const CRATE_ROOT: &str = "src/lib.rs";
@@ -147,6 +148,12 @@ parameters! {
     /// [`extern_traits`](Self::extern_traits).
     extern_path: Vec<(String, String)> = vec![], Pair(rust_path, "RUST"),
         "use existing Rust types for a package or type";
+    /// Declares which of `Copy`, `Eq` and `Hash` the matching [`extern_path`](Self::extern_path) messages implement: `none`,
+    /// `Copy`, `Eq+Hash` or `Copy+Eq+Hash`. Messages that contain them derive at most these traits. The last match wins.
+    ///
+    /// By default, an extern message is assumed to implement the traits that prost would derive for it.
+    extern_traits: Vec<(String, String)> = vec![], Pair(traits, "TRAITS"),
+        "declare the traits of extern_path messages: none, Copy, Eq+Hash or Copy+Eq+Hash [default: as prost derives]";
     /// Adds an attribute to the messages, enums and oneofs that match.
     type_attribute: Vec<(String, String)> = vec![], Pair(attribute, "ATTR"),
         "add an attribute to the messages, enums and oneofs that match";
@@ -253,12 +260,18 @@ impl Parameters {
 
     /// Returns whether `extern_path` covers a package or type, directly or through a parent.
     pub(crate) fn is_extern(&self, full_name: &str) -> bool {
-        self.extern_path.iter().any(|(path, _)| {
-            let rest = path
-                .strip_prefix('.')
-                .and_then(|path| full_name.strip_prefix(path));
-            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
-        })
+        self.extern_path
+            .iter()
+            .any(|(path, _)| matches(path, full_name))
+    }
+
+    /// Returns the traits that `extern_traits` declares for a message.
+    pub(crate) fn declared_traits(&self, full_name: &str) -> Option<Traits> {
+        let (_, traits) = self
+            .extern_traits
+            .iter()
+            .rfind(|(path, _)| matches(path, full_name))?;
+        Traits::parse(traits).filter(|_| self.is_extern(full_name))
     }
 
     /// Returns whether `extern_path` remaps all of `google.protobuf`.

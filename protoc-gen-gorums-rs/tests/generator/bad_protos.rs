@@ -2,7 +2,7 @@
 
 use expect_test::expect_file;
 
-use crate::support::{generate, golden, names};
+use crate::support::{generate, generate_with_warnings, golden, names};
 
 #[test]
 fn every_bad_proto_is_refused_with_its_errors() {
@@ -31,4 +31,14 @@ fn the_errors_of_several_files_come_together_and_in_order() {
     let lines: Vec<&str> = error.lines().collect();
     assert!(lines.iter().any(|line| line.contains(protos[0])), "{error}");
     assert!(lines.iter().any(|line| line.contains(protos[1])), "{error}");
+}
+
+#[test]
+fn file_hidden_by_cr_line_endings_gets_a_warning() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let proto = "syntax = \"proto3\";\r// A comment.\rmessage M {}\r";
+    std::fs::write(directory.path().join("a.proto"), proto).expect("a writable directory");
+    let (_, warnings) =
+        generate_with_warnings(directory.path(), &["a.proto"], "").expect("an empty file");
+    assert!(warnings.contains("CR-only line endings"), "{warnings}");
 }

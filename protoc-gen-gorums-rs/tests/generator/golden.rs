@@ -98,6 +98,14 @@ fn messages_with_a_direct_prost_dependency() {
 }
 
 #[test]
+fn migrating_from_proto2_to_an_edition_changes_no_code() {
+    let [original, migrated] = [golden().join("before_migration"), golden()].map(|directory| {
+        generate(&directory, &["edition_migrated.proto"], "").expect("a good proto")
+    });
+    assert_eq!(original, migrated);
+}
+
+#[test]
 fn no_package() {
     pin(&["no_package.proto"], &[("_.rs", "no_package.rs")]);
 }

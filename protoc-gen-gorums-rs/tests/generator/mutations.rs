@@ -3,16 +3,16 @@
 
 use std::collections::HashSet;
 use std::fmt::Write;
+use std::fs;
 use std::panic::{self, AssertUnwindSafe, catch_unwind};
-use std::{env, fs};
 
 use fastrand::Rng;
 use prost::encoding::{decode_varint, encode_varint};
 use protoc_gen_gorums_rs::{Parameters, generate, split_descriptor_set};
 use syn::{Ident, ImplItem, Item, TraitItem};
 
-use crate::support::names;
 use crate::support::protoc::{golden, protoc};
+use crate::support::{names, seeds};
 
 /// The default number of seeds. Override it with `MUTATIONS=1000`, or with a range such as `MUTATIONS=7..8`.
 const MUTATIONS: u64 = 80;
@@ -101,9 +101,7 @@ const PARAMETERS: [&str; 14] = [
 #[test]
 fn mutated_descriptors_cause_no_panics_or_name_conflicts() {
     let sets = sets();
-    let wanted = env::var("MUTATIONS").unwrap_or_default();
-    let (first, end) = wanted.split_once("..").unwrap_or(("0", &wanted));
-    let seeds = first.parse().unwrap_or(0)..end.parse().unwrap_or(MUTATIONS);
+    let seeds = seeds("MUTATIONS", MUTATIONS);
     let many = seeds.end.saturating_sub(seeds.start) > 1;
     // Panics of prost-build become errors, and their messages are noise.
     let hook = many.then(panic::take_hook);

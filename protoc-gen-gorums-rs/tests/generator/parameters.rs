@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::support::{generate, golden};
+use crate::support::{generate, generate_with_warnings, golden};
 
 fn register(parameter: &str) -> BTreeMap<String, String> {
     generate(&golden(), &["register.proto"], parameter).expect("a good proto")
@@ -112,7 +112,9 @@ fn tonic_attribute_paths_match_by_prefix_and_suffix() {
             let expected = format!("#[cfg(all())]\n{module}");
             assert!(code.contains(&expected), "{parameter} {path}");
         }
-        let other = register(&format!("server=true,{parameter}=.other=#[cfg(all())]"));
+        let unmatched = format!("server=true,{parameter}=.other=#[cfg(all())]");
+        let (other, _) = generate_with_warnings(&golden(), &["register.proto"], &unmatched)
+            .expect("a good proto");
         assert!(!other["register.rs"].contains("cfg(all())"), "{parameter}");
     }
 }
@@ -203,4 +205,88 @@ fn services_may_have_their_messages_in_another_crate() {
     assert!(!code.contains("pub struct State"));
     assert!(code.contains("Option<::messages::AgreedState>"));
     assert!(code.contains("pub trait RegisterReplica"));
+}
+
+fn warnings(parameters: &str) -> String {
+    generate_with_warnings(&golden(), &["derives.proto"], parameters)
+        .expect("a good proto")
+        .1
+}
+
+#[test]
+fn every_path_parameter_warns_if_it_matches_nothing() {
+    let help = protoc_gen_gorums_rs::Parameters::help();
+    let usages = help
+        .lines()
+        .filter_map(|line| line.split_whitespace().next());
+    let usages: Vec<_> = usages.filter(|usage| usage.contains("=PATH")).collect();
+    assert!(usages.len() > 10, "{help}");
+    let parameters = usages
+        .join(",")
+        .replace("PATH", ".derives.Mesage")
+        .replace("ATTR", "#[a]")
+        .replace("RUST", "::a")
+        .replace("TRAITS", "none");
+    let warnings = warnings(&parameters);
+    for usage in usages {
+        let (name, _) = usage.split_once('=').expect("a value");
+        let expected = format!("warning: parameter `{name}`: `.derives.Mesage` matches no ");
+        assert!(warnings.contains(&expected), "{name}: {warnings}");
+    }
+}
+
+#[test]
+fn path_warns_exactly_if_it_has_no_effect() {
+    let run = |parameter: &str| {
+        generate_with_warnings(&golden(), &["derives.proto"], parameter).expect(parameter)
+    };
+    let (plain, _) = run("");
+    for parameter in [
+        "bytes=PATH",
+        "boxed=PATH",
+        "btree_map=PATH",
+        "enum_attribute=PATH=#[a]",
+        "field_attribute=PATH=#[a]",
+    ] {
+        for path in [
+            "derives",
+            ".derives.Small",
+            "Choice.small",
+            "Choice.kind",
+            "kind.small",
+            "Blobs.by_name",
+            "Blobs.value",
+        ] {
+            let parameter = parameter.replace("PATH", path);
+            let (files, warnings) = run(&parameter);
+            assert_eq!(
+                files == plain,
+                !warnings.is_empty(),
+                "{parameter}: {warnings}"
+            );
+        }
+    }
+    let warning = warnings("boxed=.derives.Choice.small");
+    assert!(
+        warning.contains("did you mean `.derives.Choice.kind.small`?"),
+        "{warning}"
+    );
+}
+
+#[test]
+fn invalid_extern_types_are_rejected() {
+    for (parameter, expected) in [
+        (
+            "extern_path=.derives=()",
+            "can only replace a single message",
+        ),
+        (
+            "extern_path=.derives.Role=i32",
+            "can only replace a single message",
+        ),
+        ("extern_traits=.derives=Ord", "`none`, `Copy`, `Eq+Hash`"),
+    ] {
+        let error = generate(&golden(), &["derives.proto"], parameter).expect_err(parameter);
+        assert!(error.contains(expected), "{error}");
+    }
 }

@@ -1,9 +1,11 @@
 //! Runs the plugin through protoc.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::ops::Range;
 use std::path::Path;
+use std::{env, fs};
 
+pub(crate) mod cargo;
 pub(crate) mod protoc;
 
 pub(crate) use protoc::golden;
@@ -15,6 +17,17 @@ pub(crate) fn generate(
     protos: &[&str],
     parameter: &str,
 ) -> Result<BTreeMap<String, String>, String> {
+    let (files, warnings) = generate_with_warnings(directory, protos, parameter)?;
+    assert_eq!(warnings, "", "unexpected warnings");
+    Ok(files)
+}
+
+/// Returns the generated files by name, and stderr.
+pub(crate) fn generate_with_warnings(
+    directory: &Path,
+    protos: &[&str],
+    parameter: &str,
+) -> Result<(BTreeMap<String, String>, String), String> {
     let out = tempfile::tempdir().expect("a temporary directory");
     let plugin = env!("CARGO_BIN_EXE_protoc-gen-rust-gorums");
     let mut arguments = vec![
@@ -30,10 +43,9 @@ pub(crate) fn generate(
     if !output.status.success() {
         return Err(printed);
     }
-    assert_eq!(printed, "", "protoc and the plugin are silent");
     let mut files = BTreeMap::new();
     read_all(out.path(), "", &mut files);
-    Ok(files)
+    Ok((files, printed))
 }
 
 /// Returns the stems of the files in `directory` that have this extension.
@@ -63,4 +75,11 @@ fn read_all(directory: &Path, prefix: &str, files: &mut BTreeMap<String, String>
             files.insert(name, fs::read_to_string(&path).expect("UTF-8"));
         }
     }
+}
+
+/// Reads the seeds to run from an environment variable: a count, or a range such as `7..8`.
+pub(crate) fn seeds(variable: &str, default_count: u64) -> Range<u64> {
+    let value = env::var(variable).unwrap_or_else(|_| default_count.to_string());
+    let (start, end) = value.split_once("..").unwrap_or(("0", &value));
+    start.parse().expect(variable)..end.parse().expect(variable)
 }

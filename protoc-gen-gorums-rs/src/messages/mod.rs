@@ -1,24 +1,24 @@
 //! Runs prost-build to generate messages and resolve the Rust paths of types.
 
+mod analysis;
+mod config;
+mod stand_ins;
+
 use std::any::Any;
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
-use prost_build::{Config, Module, ServiceGenerator};
-use prost_types::{DescriptorProto, FileDescriptorProto};
+use prost_build::{Module, ServiceGenerator};
+use prost_types::FileDescriptorProto;
 
+use self::analysis::{Analysis, analyze};
 use crate::descriptor::qualified;
 use crate::docs::Docs;
-use crate::groups;
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
-
-/// The path of the well-known types in generated code. The runtime re-exports them, so that a user's crate needs no
-/// `prost-types`, and cannot have another version.
-const WELL_KNOWN_TYPES: &str = "::gorums_runtime::prost_types";
 
 /// Helper types that prost-derive declares inside functions. They shadow unqualified enums of the same name.
 const DERIVED_TYPES: [&str; 5] = [
@@ -64,65 +64,51 @@ pub(crate) fn generate(
     others: &[FileDescriptorProto],
     parameters: &Parameters,
 ) -> Result<Generated, Problems> {
-    let others: Vec<_> = others.iter().map(outline).collect();
-    run(wanted, &others, parameters).map_err(|failure| blame(wanted, &others, parameters, failure))
+    let analysis = analyze(wanted.iter().chain(others), parameters);
+    run(wanted, &analysis, parameters)
+        .map_err(|failure| blame(wanted, &analysis, parameters, &failure))
 }
 
-/// Finds the files at which prost-build fails, by passing it one at a time.
+/// Finds the files that make prost-build fail, by running it on one at a time.
 fn blame(
     wanted: &[FileDescriptorProto],
-    others: &[FileDescriptorProto],
+    analysis: &Analysis,
     parameters: &Parameters,
-    failure: String,
+    failure: &str,
 ) -> Problems {
     let mut problems = Problems::default();
-    for (index, file) in wanted.iter().enumerate() {
-        let rest = wanted
-            .iter()
-            .enumerate()
-            .filter(|(other, _)| *other != index);
-        let rest = rest.map(|(_, file)| outline(file));
-        let others: Vec<_> = others.iter().cloned().chain(rest).collect();
-        if let Err(failure) = run(std::slice::from_ref(file), &others, parameters) {
-            let text = format!("prost cannot generate this file: {failure}; change what it names");
+    for file in wanted {
+        if let Err(failure) = run(std::slice::from_ref(file), analysis, parameters) {
+            let text = format!("prost cannot generate this file: {failure}");
             problems.push(Problem::in_file(file.name(), text));
         }
     }
     match problems.into_result() {
-        Ok(()) => Problem::new(format!(
-            "prost cannot generate these files: {failure}; change what it names"
-        ))
-        .into(),
+        Ok(()) => Problem::new(format!("prost cannot generate these files: {failure}")).into(),
         Err(problems) => problems,
     }
 }
 
 fn run(
     wanted: &[FileDescriptorProto],
-    others: &[FileDescriptorProto],
+    analysis: &Analysis,
     parameters: &Parameters,
 ) -> Result<Generated, String> {
     let services = Rc::new(RefCell::new(HashMap::new()));
-    let mut config = config(parameters);
+    let mut config = config::config(parameters, analysis);
     config.service_generator(Box::new(Collector {
         services: Rc::clone(&services),
     }));
 
-    for path in groups::recursive(wanted.iter().chain(others)) {
-        config.boxed(path);
-    }
-
-    // prost-build uses modules only to group its output, here by package. It needs the other files to know
-    // which messages contain themselves.
+    let mut files = wanted.to_vec();
+    let stand_ins = stand_ins::substitute(&mut files, analysis);
+    // prost-build uses modules only to group its output. The code for the stand-ins is discarded.
     let module = |package: &str| Module::from_parts([package]);
-    let wanted_files = wanted
-        .iter()
-        .map(|file| (module(file.package()), file.clone()));
-    let other_module = Module::from_parts(["", ""]);
-    let other_files = others
-        .iter()
-        .map(|file| (other_module.clone(), file.clone()));
-    let files = wanted_files.chain(other_files).collect();
+    let files = files
+        .into_iter()
+        .map(|file| (module(file.package()), file))
+        .chain([(Module::from_parts(["", ""]), stand_ins)])
+        .collect();
     let mut modules = catch_unwind(AssertUnwindSafe(|| config.generate(files)))
         .map_err(panic_text)?
         .map_err(|error| error.to_string())?;
@@ -154,68 +140,6 @@ fn unhide(mut text: String) -> String {
     text
 }
 
-fn config(parameters: &Parameters) -> Config {
-    let mut config = Config::new();
-    config
-        .btree_map(&parameters.btree_map)
-        .bytes(&parameters.bytes)
-        .skip_debug(&parameters.skip_debug)
-        .default_package_filename(&parameters.default_package_filename);
-    for path in &parameters.boxed {
-        config.boxed(path);
-    }
-    for (path, rust) in &parameters.extern_path {
-        config.extern_path(path, rust);
-    }
-    for (path, attribute) in &parameters.type_attribute {
-        config.type_attribute(path, attribute);
-    }
-    for (path, attribute) in &parameters.message_attribute {
-        config.message_attribute(path, attribute);
-    }
-    for (path, attribute) in &parameters.enum_attribute {
-        config.enum_attribute(path, attribute);
-    }
-    for (path, attribute) in &parameters.field_attribute {
-        config.field_attribute(path, attribute);
-    }
-    for (path, domain) in &parameters.type_name_domain {
-        config.type_name_domain([path], domain);
-    }
-    if parameters.compile_well_known_types || parameters.replaces_well_known_types() {
-        config.compile_well_known_types();
-    } else {
-        config.prost_types_path(WELL_KNOWN_TYPES);
-    }
-    if !parameters.has_usual_prost() {
-        config.prost_path(&parameters.prost_path);
-    }
-    if parameters.retain_enum_prefix {
-        config.retain_enum_prefix();
-    }
-    if parameters.enable_type_names {
-        config.enable_type_names();
-    }
-    config
-}
-
-/// The file without the parts that matter only for its own code, because these could fail needlessly.
-fn outline(file: &FileDescriptorProto) -> FileDescriptorProto {
-    fn outline(message: &DescriptorProto) -> DescriptorProto {
-        DescriptorProto {
-            enum_type: Vec::new(),
-            nested_type: message.nested_type.iter().map(outline).collect(),
-            ..message.clone()
-        }
-    }
-    FileDescriptorProto {
-        name: file.name.clone(),
-        package: file.package.clone(),
-        message_type: file.message_type.iter().map(outline).collect(),
-        ..Default::default()
-    }
-}
-
 /// Collects the services instead of generating code for them.
 struct Collector {
     services: Rc<RefCell<HashMap<String, prost_build::Service>>>,
@@ -245,7 +169,8 @@ fn panic_text(panic: Box<dyn Any + Send>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::file;
+    use crate::testing::{field, file, message};
+    use prost_types::field_descriptor_proto::{Label, Type};
     use prost_types::{EnumDescriptorProto, EnumValueDescriptorProto, ServiceDescriptorProto};
 
     /// Returns a file that makes prost-build panic, because two enum values have the same Rust name.
@@ -302,11 +227,59 @@ mod tests {
     }
 
     #[test]
-    fn wrong_paths_are_told_without_a_panic() {
-        let twice = Parameters::new().extern_path(".google.protobuf.Empty", "::x::Empty");
-        let problems = generate(&[file("a.proto", "a", &[])], &[], &twice)
-            .unwrap_err()
-            .to_string();
-        assert!(problems.contains("duplicate extern Protobuf path: .google.protobuf.Empty"));
+    fn traits_and_boxes_match_plain_prost_build() {
+        const TYPES: [Type; 6] = [
+            Type::Int32,
+            Type::Float,
+            Type::String,
+            Type::Message,
+            Type::Message,
+            Type::Message,
+        ];
+        for seed in 0..200 {
+            let mut random = fastrand::Rng::with_seed(seed);
+            let mut proto = file("a.proto", "a", &[]);
+            for index in 0..6 {
+                let fields = (0..random.usize(..4)).map(|index| {
+                    let mut field = field(&format!("f{index}"), TYPES[random.usize(..TYPES.len())]);
+                    field.type_name = Some(format!(".a.M{}", random.usize(..6)));
+                    if random.u8(..8) == 0 {
+                        field.set_label(Label::Repeated);
+                    }
+                    field
+                });
+                proto
+                    .message_type
+                    .push(message(&format!("M{index}"), fields.collect()));
+            }
+            let module = Module::from_parts(["a"]);
+            let plain = prost_build::Config::new().generate(vec![(module.clone(), proto.clone())]);
+            let ours = generate(&[proto], &[], &Parameters::new().prost_path("::prost"));
+            assert_eq!(
+                ours.unwrap().text["a"],
+                plain.unwrap()[&module],
+                "seed {seed}"
+            );
+        }
+    }
+
+    /// prost-build alone would follow each of the 2^5000 paths.
+    #[test]
+    fn traits_propagate_along_a_long_chain_of_shared_messages() {
+        let mut proto = file("a.proto", "a", &[]);
+        for index in 0..5000 {
+            let mut fields = vec![field("a", Type::Message), field("b", Type::Message)];
+            for field in &mut fields {
+                field.type_name = Some(format!(".a.M{}", index + 1));
+            }
+            proto
+                .message_type
+                .push(message(&format!("M{index}"), fields));
+        }
+        proto
+            .message_type
+            .push(message("M5000", vec![field("x", Type::Float)]));
+        let text = &generate(&[proto], &[], &Parameters::new()).unwrap().text["a"];
+        assert_eq!(text.matches("(Clone, Copy, PartialEq, ::").count(), 5001);
     }
 }
