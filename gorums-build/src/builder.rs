@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use protoc_gen_gorums_rs::Parameters;
 
 use crate::error::Error;
+use crate::merge::{self, Call};
 use crate::output;
-use crate::source::{self, Compiler, Descriptors, PROTOC_INCLUDE};
+use crate::source::{Compiler, Descriptors, Input, PROTOC_INCLUDE, below, located};
 
 /// A builder that configures code generation.
 ///
@@ -89,6 +90,9 @@ impl Builder {
     /// Compiles `protos` and their imports, and writes one Rust file per package. Imports are resolved against the
     /// `includes` directories. Unchanged output files are not rewritten.
     ///
+    /// If an earlier call in this process wrote other files of the same package to the same directory, the output covers
+    /// both calls. This requires equal parameters; see [`Error::Overwrite`].
+    ///
     /// With a [`descriptor_set`](Self::descriptor_set), all packages in it are generated, and cargo only watches
     /// `protos` and `includes`.
     ///
@@ -118,18 +122,26 @@ impl Builder {
         watched.extend(self.descriptor_set.clone());
         self.watch(&watched);
 
-        let descriptors = match &self.descriptor_set {
-            Some(file) => source::from_file(file)?,
-            None => source::compile(self.compiler.as_ref(), &protos, &includes)?,
+        let input = Input {
+            protos: protos.iter().map(PathBuf::from).collect(),
+            includes: includes.iter().map(PathBuf::from).collect(),
+            compiler: self.compiler.clone(),
+            descriptor_set: self.descriptor_set.clone(),
         };
+        let descriptors = input.descriptors()?;
         self.watch(&imports(&descriptors, &includes));
 
-        let files = protoc_gen_gorums_rs::generate(
+        let files = protoc_gen_gorums_rs::generate_with_warnings(
             &descriptors.files,
             &descriptors.names,
             &self.parameters,
+            output::warn,
         )?;
-        output::write(&out_dir, files)?;
+        let call = Call {
+            input,
+            parameters: self.parameters.clone(),
+        };
+        merge::write(&out_dir, &call, files)?;
         match &self.descriptor_set_out {
             Some(file) => output::write_file(&out_dir.join(file), &descriptors.set),
             None => Ok(()),
@@ -149,21 +161,6 @@ impl Builder {
     }
 }
 
-/// Resolves `proto`, which may be relative to an include directory. Cargo would treat a path that does not exist as
-/// always changed.
-fn located(proto: &Path, includes: &[&Path]) -> PathBuf {
-    match below(includes, proto) {
-        Some(path) if !proto.exists() => path,
-        _ => proto.to_path_buf(),
-    }
-}
-
-/// Finds `name` in the first include directory that contains it.
-fn below(includes: &[&Path], name: &Path) -> Option<PathBuf> {
-    let mut candidates = includes.iter().map(|include| include.join(name));
-    candidates.find(|path| path.exists())
-}
-
 /// Returns the paths of the compiled files, except for those built into the compiler.
 fn imports(descriptors: &Descriptors, includes: &[&Path]) -> BTreeSet<PathBuf> {
     let names = descriptors.names.iter();
@@ -177,6 +174,7 @@ mod tests {
     use std::fs;
 
     use super::*;
+    use crate::source;
 
     #[test]
     fn user_imports_are_watched_and_built_in_imports_are_not() {

@@ -84,12 +84,34 @@ pub enum Error {
         /// The decoding error.
         source: prost::DecodeError,
     },
+    /// A call would overwrite a service that an earlier call generated, and the two cannot be merged.
+    #[error(
+        "overwriting {} drops `{item}`, which an earlier compile_protos call generated; pass all files of a package \
+         in one call, or give each call its own Builder::out_dir. The calls cannot be merged: {reason}",
+        path.display()
+    )]
+    Overwrite {
+        /// The output file.
+        path: PathBuf,
+        /// A Rust item that would be lost.
+        item: String,
+        /// The reason why the calls cannot be merged.
+        reason: String,
+    },
     /// The generator rejected the .proto files or the parameters.
     #[error("{0}")]
     Problems(#[from] Problems),
 }
 
 impl Error {
+    /// Creates an error for an input file that no compiler can read.
+    pub(crate) fn input(path: &Path, problem: &str) -> Self {
+        Self::Compile {
+            compiler: env!("CARGO_PKG_NAME").to_owned(),
+            message: format!("{}: {problem}", path.display()),
+        }
+    }
+
     /// Returns a function that adds `path` to an I/O error.
     pub(crate) fn io(path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_path_buf();

@@ -31,7 +31,10 @@
 //! with one cargo feature per package.
 
 mod builder;
+mod encoding;
 mod error;
+mod lexer;
+mod merge;
 mod output;
 #[cfg(feature = "protox")]
 mod pure_rust;

@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use prost::{DecodeError, Message};
-use prost_types::FileDescriptorProto;
 use protoc_gen_gorums_rs::GORUMS_PROTO;
 
+use crate::encoding;
 use crate::error::Error;
 #[cfg(feature = "protox")]
 use crate::pure_rust::compile as pure_rust;
@@ -34,8 +34,58 @@ pub(crate) struct Descriptors {
     pub(crate) names: Vec<String>,
 }
 
+/// The files to generate code for, and how to read them.
+#[derive(Clone, Debug)]
+pub(crate) struct Input {
+    pub(crate) protos: Vec<PathBuf>,
+    pub(crate) includes: Vec<PathBuf>,
+    pub(crate) compiler: Option<Compiler>,
+    pub(crate) descriptor_set: Option<PathBuf>,
+}
+
+impl Input {
+    pub(crate) fn descriptors(&self) -> Result<Descriptors, Error> {
+        match &self.descriptor_set {
+            Some(file) => from_file(file),
+            None => compile(
+                self.compiler.as_ref(),
+                &borrowed(&self.protos),
+                &borrowed(&self.includes),
+            ),
+        }
+    }
+
+    /// Returns the location of each proto on disk.
+    pub(crate) fn paths(&self) -> Vec<PathBuf> {
+        let includes = borrowed(&self.includes);
+        self.protos
+            .iter()
+            .map(|proto| located(proto, &includes))
+            .collect()
+    }
+}
+
+fn borrowed(paths: &[PathBuf]) -> Vec<&Path> {
+    paths.iter().map(PathBuf::as_path).collect()
+}
+
+/// Resolves `proto`, which may be relative to an include directory. Cargo would treat a path that does not exist as
+/// always changed.
+pub(crate) fn located(proto: &Path, includes: &[&Path]) -> PathBuf {
+    match below(includes, proto) {
+        Some(path) if !proto.exists() => path,
+        _ => proto.to_path_buf(),
+    }
+}
+
+/// Finds `name` in the first include directory that contains it.
+pub(crate) fn below(includes: &[&Path], name: &Path) -> Option<PathBuf> {
+    let mut candidates = includes.iter().map(|include| include.join(name));
+    candidates.find(|path| path.exists())
+}
+
 /// Reads a descriptor set from a file.
-pub(crate) fn from_file(path: &Path) -> Result<Descriptors, Error> {
+fn from_file(path: &Path) -> Result<Descriptors, Error> {
     let set = fs::read(path).map_err(Error::io(path))?;
     decode(set).map_err(|source| Error::DescriptorSet {
         path: path.to_path_buf(),
@@ -65,20 +115,47 @@ pub(crate) fn compile(
 ) -> Result<Descriptors, Error> {
     let more = env::var_os(PROTOC_INCLUDE).map(PathBuf::from);
     let includes: Vec<&Path> = includes.iter().copied().chain(more.as_deref()).collect();
+    encoding::check(protos, &includes)?;
+    run(compiler, protos, &includes).map_err(|error| match error {
+        Error::Compile { .. } => missing_file(protos, &includes).unwrap_or(error),
+        other => other,
+    })
+}
+
+/// Returns an error if one of `protos` does not exist. The compilers blame the include path instead.
+fn missing_file(protos: &[&Path], includes: &[&Path]) -> Option<Error> {
+    let is_built_in = |proto: &Path| {
+        proto.starts_with("google/protobuf") || GORUMS_PROTO_NAMES.map(Path::new).contains(&proto)
+    };
+    let missing = protos
+        .iter()
+        .find(|proto| !is_built_in(proto) && !located(proto, includes).exists())?;
+    let directory = env::current_dir().unwrap_or_default();
+    let problem = format!(
+        "file not found in the working directory {directory:?} or the include directories {includes:?}; check the path"
+    );
+    Some(Error::input(missing, &problem))
+}
+
+fn run(
+    compiler: Option<&Compiler>,
+    protos: &[&Path],
+    includes: &[&Path],
+) -> Result<Descriptors, Error> {
     let named = env::var_os("PROTOC").map(|path| Compiler::Protoc(path.into()));
     let (name, set) = match compiler.or(named.as_ref()) {
         Some(Compiler::Protoc(path)) => {
-            let set = run_protoc(path, protos, &includes)?.map_err(|source| Error::Protoc {
+            let set = run_protoc(path, protos, includes)?.map_err(|source| Error::Protoc {
                 path: path.clone(),
                 source,
             })?;
             (path.display().to_string(), set)
         }
         #[cfg(feature = "protox")]
-        Some(Compiler::Protox) => ("protox".to_string(), pure_rust(protos, &includes)?),
-        None => match run_protoc(Path::new("protoc"), protos, &includes)? {
+        Some(Compiler::Protox) => ("protox".to_string(), pure_rust(protos, includes)?),
+        None => match run_protoc(Path::new("protoc"), protos, includes)? {
             Ok(set) => ("protoc".to_string(), set),
-            Err(_) => ("protox".to_string(), pure_rust(protos, &includes)?),
+            Err(_) => ("protox".to_string(), pure_rust(protos, includes)?),
         },
     };
     decode(set).map_err(|error| Error::Compile {
@@ -139,9 +216,7 @@ fn pure_rust(_: &[&Path], _: &[&Path]) -> Result<Vec<u8>, Error> {
 
 fn decode(set: Vec<u8>) -> Result<Descriptors, DecodeError> {
     let files = protoc_gen_gorums_rs::split_descriptor_set(&set)?;
-    let name = |file: &Vec<u8>| {
-        FileDescriptorProto::decode(file.as_slice()).map(|file| file.name().to_string())
-    };
+    let name = |file: &Vec<u8>| FileName::decode(file.as_slice()).map(|file| file.name);
     let names = files.iter().map(name).collect::<Result<_, _>>()?;
     let set = FileSet {
         file: files.clone(),
@@ -158,4 +233,11 @@ fn decode(set: Vec<u8>) -> Result<Descriptors, DecodeError> {
 struct FileSet {
     #[prost(bytes = "vec", repeated, tag = "1")]
     file: Vec<Vec<u8>>,
+}
+
+/// `google.protobuf.FileDescriptorProto`, reduced to its name. The generator reports errors in the other fields.
+#[derive(Message)]
+struct FileName {
+    #[prost(string, tag = "1")]
+    name: String,
 }

@@ -9,7 +9,7 @@ use prost::Message;
 use prost_types::FileDescriptorSet;
 
 /// Files that only protoc compiles.
-const EDITIONS: [&str; 2] = ["edition_2023", "edition_2024"];
+const EDITIONS: [&str; 3] = ["edition_2023", "edition_2024", "edition_migrated"];
 
 fn golden() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../golden")

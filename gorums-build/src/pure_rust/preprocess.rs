@@ -1,0 +1,84 @@
+//! Adapts source text so that protox reads it as protoc does.
+
+use crate::lexer::{Kind, Token, tokens};
+
+/// The maximum nesting depth. protox parses option values recursively without a limit. This one leaves room for the
+/// enclosing descriptors within prost's recursion limit of 100.
+const MAX_NESTING_DEPTH: usize = 95;
+
+/// Returns an error of the form `line: cause; remedy` if `source` nests too deeply.
+pub(super) fn check_depth(source: &[u8]) -> Result<(), String> {
+    let mut depths = Vec::new();
+    // Each dot in an option name such as `(a).b.c` also nests the value.
+    let mut dots = 0;
+    for token in tokens(source) {
+        let depth = depths.last().unwrap_or(&0) + dots;
+        if depth > MAX_NESTING_DEPTH {
+            return Err(format!(
+                "{}: nesting exceeds the limit of {MAX_NESTING_DEPTH} levels; flatten the option value or message",
+                token.line
+            ));
+        }
+        match token.text {
+            b"." => dots += 1,
+            b"{" | b"[" | b"<" => {
+                depths.push(depth + 1);
+                dots = 0;
+            }
+            b"}" | b"]" | b">" => {
+                depths.pop();
+                dots = 0;
+            }
+            b";" | b"," | b":" => dots = 0,
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Converts `source` to UTF-8 without changing valid text. An invalid byte becomes an escape in a string literal, and is
+/// read as Latin-1 elsewhere.
+pub(super) fn to_utf8(source: &[u8]) -> String {
+    let mut text = String::with_capacity(source.len());
+    for token in tokens(source) {
+        for chunk in token.text.utf8_chunks() {
+            text.push_str(chunk.valid());
+            for byte in chunk.invalid() {
+                if token.kind == Kind::String {
+                    text.push_str(&format!("\\{byte:03o}"));
+                } else {
+                    text.push(char::from(*byte));
+                }
+            }
+        }
+    }
+    text
+}
+
+/// Replaces `inf` in option values, which protox rejects, with a literal that overflows to infinity.
+pub(super) fn spell_out_infinity(source: &str) -> String {
+    with_option_values(source.as_bytes())
+        .map(|(token, is_value)| match token.text {
+            b"inf" if is_value => "1e999".into(),
+            text => String::from_utf8_lossy(text),
+        })
+        .collect()
+}
+
+/// Returns the first line that sets an option to `word`.
+pub(super) fn find_option_value(source: &[u8], word: &[u8]) -> Option<usize> {
+    with_option_values(source)
+        .find_map(|(token, is_value)| (is_value && token.text == word).then_some(token.line))
+}
+
+/// Pairs each token with whether it follows the `=` of anything but a field's `default`.
+fn with_option_values(source: &[u8]) -> impl Iterator<Item = (Token<'_>, bool)> {
+    let mut previous: [&[u8]; 2] = [b""; 2];
+    tokens(source).map(move |token| {
+        let is_value = previous[0] != b"default" && previous[1] == b"=";
+        if token.is_significant() && token.text != b"-" {
+            previous = [previous[1], token.text];
+        }
+        (token, is_value)
+    })
+}
