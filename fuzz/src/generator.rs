@@ -38,7 +38,7 @@ fn check(data: &[u8]) {
         assert!(response.file.is_empty(), "there are files and an error");
         assert!(!error.trim().is_empty(), "an error without a text");
         assert!(!error.contains("report this as a bug"), "{error}");
-        assert!(!error.contains("is no Rust code"), "{error}");
+        assert!(!error.contains("is not valid Rust"), "{error}");
         return;
     }
     for file in response.file {

@@ -75,7 +75,7 @@ fn generated(variant: &str) -> Vec<File> {
 /// Compares the files of the plugin with those that are checked in, and looks for its insertions in the files of the other
 /// plugins, which are read.
 fn pin(variant: &str, files: &[&str], insertions: &[(&str, &str)]) {
-    println!("if this fails, generate the code again, as docs/pipelines.md shows");
+    println!("if this fails, generate the code again, as docs/code-generation.md shows");
     let (mut inserted, own): (Vec<_>, Vec<_>) = generated(variant)
         .into_iter()
         .partition(|file| file.insertion_point.is_some());

@@ -392,16 +392,16 @@ pub mod storage_client {
     }
 }
 
-/// Quorum calls and node calls of the service `proto.Storage`.
+/// Quorum calls and single-node calls for the `proto.Storage` service.
 ///
 /// A set of registers that every replica stores: keys to values, with the time of each write. The methods and messages are
 /// those of the storage example of Gorums (Go, 2026), so that clients and replicas of both understand each other.
 pub mod storage_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `proto.Storage`.
+    /// The quorum functions of the `proto.Storage` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `proto.Storage`",
@@ -409,26 +409,26 @@ pub mod storage_gorums {
         note = "add one with `with_spec`: `StorageConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait StorageQuorumSpec: Send + Sync + 'static {
-        /// Decides [`StorageConfiguration::read_qc`].
+        /// Computes the result of [`StorageConfiguration::read_qc`].
         fn read_qc_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::ReadResponse>,
         ) -> Option<super::ReadResponse>;
 
-        /// Decides [`StorageConfiguration::write_qc`].
+        /// Computes the result of [`StorageConfiguration::write_qc`].
         fn write_qc_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::WriteResponse>,
         ) -> Option<super::WriteResponse>;
 
-        /// Gives the levels of [`StorageConfiguration::read_correctable`].
+        /// Computes the current result and level of [`StorageConfiguration::read_correctable`].
         fn read_correctable_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::ReadResponse>,
         ) -> Option<gorums_runtime::Correction<super::ReadResponse>>;
     }
 
-    /// The service `proto.Storage` on a configuration of nodes.
+    /// A client that calls the `proto.Storage` service on a set of nodes.
     pub struct StorageConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for StorageConfiguration<Q> {
@@ -444,39 +444,39 @@ pub mod storage_gorums {
     }
 
     impl StorageConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> StorageConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`StorageQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`StorageQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> StorageConfiguration<S> {
             StorageConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -484,7 +484,7 @@ pub mod storage_gorums {
             self.0.node(id).map(StorageNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = StorageNode> + '_ {
             self.0.nodes().map(StorageNode)
         }
@@ -514,7 +514,7 @@ pub mod storage_gorums {
         /// Reads the newest value of a key as replies arrive: its level is the number of replicas that have answered, up to a
         /// majority.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn read_correctable(
             &self,
             request: super::ReadRequest,
@@ -531,7 +531,7 @@ pub mod storage_gorums {
 
         /// Sends a value to all replicas, without waiting for replies.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn write_multicast(
             &self,
             request: super::WriteRequest,
@@ -559,32 +559,32 @@ pub mod storage_gorums {
         }
     }
 
-    /// The service `proto.Storage` on one node.
+    /// A client that calls the `proto.Storage` service on one node.
     #[derive(Clone, Debug)]
     pub struct StorageNode(gorums_runtime::codegen::NodeCaller);
 
     impl StorageNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::storage_client::StorageClient<gorums_runtime::NodeChannel> {
@@ -609,7 +609,7 @@ pub mod storage_gorums {
 
         /// Sends a value to one replica, without waiting for a reply.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn write_unicast(
             &self,
             request: super::WriteRequest,
@@ -618,9 +618,9 @@ pub mod storage_gorums {
         }
     }
 
-    /// What a replica of the service `proto.Storage` does with each call.
+    /// The request handlers of a `proto.Storage` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait StorageReplica: Send + Sync + 'static {
         /// Reads one replica's value of a key.
         fn read_rpc(
@@ -661,7 +661,7 @@ pub mod storage_gorums {
         /// Reads the newest value of a key as replies arrive: its level is the number of replicas that have answered, up to a
         /// majority.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn read_correctable(
             &self,
             ctx: &gorums_runtime::Context,
@@ -673,7 +673,7 @@ pub mod storage_gorums {
 
         /// Sends a value to one replica, without waiting for a reply.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn write_unicast(
             &self,
             ctx: &gorums_runtime::Context,
@@ -682,7 +682,7 @@ pub mod storage_gorums {
 
         /// Sends a value to all replicas, without waiting for replies.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn write_multicast(
             &self,
             ctx: &gorums_runtime::Context,
@@ -708,7 +708,7 @@ pub mod storage_gorums {
         > + Send;
     }
 
-    /// The service `proto.Storage` as a type.
+    /// The marker type of the `proto.Storage` service.
     #[derive(Clone, Copy, Debug)]
     pub struct StorageService;
 
@@ -731,12 +731,12 @@ pub mod storage_gorums {
         }
     }
 
-    /// A [`StorageReplica`] as a service of a server.
+    /// Wraps a [`StorageReplica`] so that it can be added to a server.
     pub type StorageReplicaServer = gorums_runtime::server::ReplicaServer<
         StorageService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `proto.Storage/ReadRPC`
         #[derive(Clone, Copy, Debug)]
@@ -1007,37 +1007,37 @@ pub mod membership_client {
     }
 }
 
-/// Quorum calls and node calls of the service `proto.Membership`.
+/// Quorum calls and single-node calls for the `proto.Membership` service.
 ///
 /// What a replica tells about itself.
 pub mod membership_gorums {
     #![allow(dead_code)]
 
-    /// The service `proto.Membership` on a configuration of nodes.
+    /// A client that calls the `proto.Membership` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct MembershipConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl MembershipConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -1045,7 +1045,7 @@ pub mod membership_gorums {
             self.0.node(id).map(MembershipNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = MembershipNode> + '_ {
             self.0.nodes().map(MembershipNode)
         }
@@ -1059,32 +1059,32 @@ pub mod membership_gorums {
         }
     }
 
-    /// The service `proto.Membership` on one node.
+    /// A client that calls the `proto.Membership` service on one node.
     #[derive(Clone, Debug)]
     pub struct MembershipNode(gorums_runtime::codegen::NodeCaller);
 
     impl MembershipNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::membership_client::MembershipClient<gorums_runtime::NodeChannel> {
@@ -1100,9 +1100,9 @@ pub mod membership_gorums {
         }
     }
 
-    /// What a replica of the service `proto.Membership` does with each call.
+    /// The request handlers of a `proto.Membership` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait MembershipReplica: Send + Sync + 'static {
         /// Lists the members of the replica's system, and which of them it is connected to.
         fn peers(
@@ -1123,7 +1123,7 @@ pub mod membership_gorums {
         > + Send;
     }
 
-    /// The service `proto.Membership` as a type.
+    /// The marker type of the `proto.Membership` service.
     #[derive(Clone, Copy, Debug)]
     pub struct MembershipService;
 
@@ -1137,12 +1137,12 @@ pub mod membership_gorums {
         }
     }
 
-    /// A [`MembershipReplica`] as a service of a server.
+    /// Wraps a [`MembershipReplica`] so that it can be added to a server.
     pub type MembershipReplicaServer = gorums_runtime::server::ReplicaServer<
         MembershipService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `proto.Membership/Peers`
         #[derive(Clone, Copy, Debug)]
@@ -1291,37 +1291,37 @@ pub mod watcher_client {
     }
 }
 
-/// Quorum calls and node calls of the service `proto.Watcher`.
+/// Quorum calls and single-node calls for the `proto.Watcher` service.
 ///
 /// What a client serves, on the streams that it has opened to the replicas.
 pub mod watcher_gorums {
     #![allow(dead_code)]
 
-    /// The service `proto.Watcher` on a configuration of nodes.
+    /// A client that calls the `proto.Watcher` service on a set of nodes.
     #[derive(Clone, Debug)]
     pub struct WatcherConfiguration(gorums_runtime::codegen::Caller<()>);
 
     impl WatcherConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -1329,14 +1329,14 @@ pub mod watcher_gorums {
             self.0.node(id).map(WatcherNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = WatcherNode> + '_ {
             self.0.nodes().map(WatcherNode)
         }
 
         /// Reports a new value of a key that the client watches.
         ///
-        /// The call has been sent when this returns.
+        /// The call starts immediately, without being awaited.
         pub fn written(
             &self,
             request: super::WriteRequest,
@@ -1348,32 +1348,32 @@ pub mod watcher_gorums {
         }
     }
 
-    /// The service `proto.Watcher` on one node.
+    /// A client that calls the `proto.Watcher` service on one node.
     #[derive(Clone, Debug)]
     pub struct WatcherNode(gorums_runtime::codegen::NodeCaller);
 
     impl WatcherNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::watcher_client::WatcherClient<gorums_runtime::NodeChannel> {
@@ -1381,13 +1381,13 @@ pub mod watcher_gorums {
         }
     }
 
-    /// What a replica of the service `proto.Watcher` does with each call.
+    /// The request handlers of a `proto.Watcher` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait WatcherReplica: Send + Sync + 'static {
         /// Reports a new value of a key that the client watches.
         ///
-        /// The caller waits for no reply.
+        /// The caller does not wait for a reply.
         fn written(
             &self,
             ctx: &gorums_runtime::Context,
@@ -1395,7 +1395,7 @@ pub mod watcher_gorums {
         ) -> impl std::future::Future<Output = ()> + Send;
     }
 
-    /// The service `proto.Watcher` as a type.
+    /// The marker type of the `proto.Watcher` service.
     #[derive(Clone, Copy, Debug)]
     pub struct WatcherService;
 
@@ -1409,12 +1409,12 @@ pub mod watcher_gorums {
         }
     }
 
-    /// A [`WatcherReplica`] as a service of a server.
+    /// Wraps a [`WatcherReplica`] so that it can be added to a server.
     pub type WatcherReplicaServer = gorums_runtime::server::ReplicaServer<
         WatcherService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `proto.Watcher/Written`
         #[derive(Clone, Copy, Debug)]

@@ -222,15 +222,15 @@ pub mod register_service_client {
     }
 }
 
-/// Quorum calls and node calls of the service `register.v1.RegisterService`.
+/// Quorum calls and single-node calls for the `register.v1.RegisterService` service.
 ///
 /// A register that replicas keep together.
 pub mod register_service_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `register.v1.RegisterService`.
+    /// The quorum functions of the `register.v1.RegisterService` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `register.v1.RegisterService`",
@@ -238,20 +238,20 @@ pub mod register_service_gorums {
         note = "add one with `with_spec`: `RegisterServiceConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait RegisterServiceQuorumSpec: Send + Sync + 'static {
-        /// Decides [`RegisterServiceConfiguration::read`].
+        /// Computes the result of [`RegisterServiceConfiguration::read`].
         fn read_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::ReadResponse>,
         ) -> Option<super::ReadResponse>;
 
-        /// Decides [`RegisterServiceConfiguration::write`].
+        /// Computes the result of [`RegisterServiceConfiguration::write`].
         fn write_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::WriteResponse>,
         ) -> Option<super::WriteResponse>;
     }
 
-    /// The service `register.v1.RegisterService` on a configuration of nodes.
+    /// A client that calls the `register.v1.RegisterService` service on a set of nodes.
     pub struct RegisterServiceConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for RegisterServiceConfiguration<Q> {
@@ -267,39 +267,39 @@ pub mod register_service_gorums {
     }
 
     impl RegisterServiceConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> RegisterServiceConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`RegisterServiceQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`RegisterServiceQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> RegisterServiceConfiguration<S> {
             RegisterServiceConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -307,7 +307,7 @@ pub mod register_service_gorums {
             self.0.node(id).map(RegisterServiceNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = RegisterServiceNode> + '_ {
             self.0.nodes().map(RegisterServiceNode)
         }
@@ -335,32 +335,32 @@ pub mod register_service_gorums {
         }
     }
 
-    /// The service `register.v1.RegisterService` on one node.
+    /// A client that calls the `register.v1.RegisterService` service on one node.
     #[derive(Clone, Debug)]
     pub struct RegisterServiceNode(gorums_runtime::codegen::NodeCaller);
 
     impl RegisterServiceNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::register_service_client::RegisterServiceClient<
@@ -372,9 +372,9 @@ pub mod register_service_gorums {
         }
     }
 
-    /// What a replica of the service `register.v1.RegisterService` does with each call.
+    /// The request handlers of a `register.v1.RegisterService` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait RegisterServiceReplica: Send + Sync + 'static {
         /// Reads the newest value of a majority.
         fn read(
@@ -396,7 +396,7 @@ pub mod register_service_gorums {
 
         /// Streams the values of one replica, through tonic's client.
         ///
-        /// The stream of replies ends when this has returned and `replies` is dropped.
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
         fn watch(
             &self,
             ctx: &gorums_runtime::Context,
@@ -407,7 +407,7 @@ pub mod register_service_gorums {
         > + Send;
     }
 
-    /// The service `register.v1.RegisterService` as a type.
+    /// The marker type of the `register.v1.RegisterService` service.
     #[derive(Clone, Copy, Debug)]
     pub struct RegisterServiceService;
 
@@ -425,12 +425,12 @@ pub mod register_service_gorums {
         }
     }
 
-    /// A [`RegisterServiceReplica`] as a service of a server.
+    /// Wraps a [`RegisterServiceReplica`] so that it can be added to a server.
     pub type RegisterServiceReplicaServer = gorums_runtime::server::ReplicaServer<
         RegisterServiceService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `register.v1.RegisterService/Read`
         #[derive(Clone, Copy, Debug)]

@@ -170,15 +170,15 @@ pub mod register_client {
     }
 }
 
-/// Quorum calls and node calls of the service `grid.Register`.
+/// Quorum calls and single-node calls for the `grid.Register` service.
 ///
 /// A register that is kept by replicas in a grid.
 pub mod register_gorums {
     #![allow(dead_code)]
 
-    /// The quorum functions of the service `grid.Register`.
+    /// The quorum functions of the `grid.Register` service.
     ///
-    /// Each is called after every reply to its call, with all replies so far in order of arrival. It returns
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
         message = "`{Self}` has no quorum functions for the service `grid.Register`",
@@ -186,20 +186,20 @@ pub mod register_gorums {
         note = "add one with `with_spec`: `RegisterConfiguration::new(members).with_spec(spec)`"
     )]
     pub trait RegisterQuorumSpec: Send + Sync + 'static {
-        /// Decides [`RegisterConfiguration::read`].
+        /// Computes the result of [`RegisterConfiguration::read`].
         fn read_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::State>,
         ) -> Option<super::State>;
 
-        /// Decides [`RegisterConfiguration::write`].
+        /// Computes the result of [`RegisterConfiguration::write`].
         fn write_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::WriteResponse>,
         ) -> Option<super::WriteResponse>;
     }
 
-    /// The service `grid.Register` on a configuration of nodes.
+    /// A client that calls the `grid.Register` service on a set of nodes.
     pub struct RegisterConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
     impl<Q> Clone for RegisterConfiguration<Q> {
@@ -215,39 +215,39 @@ pub mod register_gorums {
     }
 
     impl RegisterConfiguration {
-        /// Calls on `members`: a configuration, or whatever nodes there are at the time of each call. Calls that a
-        /// quorum function decides need [`with_spec`](Self::with_spec).
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
     }
 
     impl<Q> RegisterConfiguration<Q> {
-        /// The same service, with the calls that `spec` decides: a [`RegisterQuorumSpec`].
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`RegisterQuorumSpec`].
         pub fn with_spec<S>(&self, spec: S) -> RegisterConfiguration<S> {
             RegisterConfiguration(self.0.with_spec(spec))
         }
 
-        /// The quorum functions.
+        /// Returns the quorum spec.
         pub fn spec(&self) -> &Q {
             self.0.spec()
         }
 
-        /// The same service, with `options` for each call made through the returned handle.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The nodes that a call goes to which is made now.
+        /// Returns the current set of nodes.
         pub fn configuration(&self) -> gorums_runtime::Configuration {
             self.0.configuration()
         }
 
-        /// The node with this id, for the calls that go to one node.
+        /// Returns a client for the node with this id.
         ///
         /// # Errors
         ///
-        /// When the node is not in the configuration.
+        /// Returns an error if the node is not in the configuration.
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
@@ -255,7 +255,7 @@ pub mod register_gorums {
             self.0.node(id).map(RegisterNode)
         }
 
-        /// The nodes of the configuration, for the calls that go to one node.
+        /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = RegisterNode> + '_ {
             self.0.nodes().map(RegisterNode)
         }
@@ -283,32 +283,32 @@ pub mod register_gorums {
         }
     }
 
-    /// The service `grid.Register` on one node.
+    /// A client that calls the `grid.Register` service on one node.
     #[derive(Clone, Debug)]
     pub struct RegisterNode(gorums_runtime::codegen::NodeCaller);
 
     impl RegisterNode {
-        /// Calls on `node`.
+        /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// The same node, with `options` for each call.
+        /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
 
-        /// The node that is called.
+        /// Returns the underlying node.
         pub fn as_node(&self) -> &gorums_runtime::Node {
             self.0.as_node()
         }
 
-        /// The node's id.
+        /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
 
-        /// tonic's client of the service on the node's connection, for methods that stream.
+        /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
         ) -> super::register_client::RegisterClient<gorums_runtime::NodeChannel> {
@@ -316,9 +316,9 @@ pub mod register_gorums {
         }
     }
 
-    /// What a replica of the service `grid.Register` does with each call.
+    /// The request handlers of a `grid.Register` replica.
     ///
-    /// A handler runs to its end, even if its caller gives up (see `ctx`). If it panics, only its call fails.
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait RegisterReplica: Send + Sync + 'static {
         /// Reads the newest state of a row.
         fn read(
@@ -339,7 +339,7 @@ pub mod register_gorums {
         > + Send;
     }
 
-    /// The service `grid.Register` as a type.
+    /// The marker type of the `grid.Register` service.
     #[derive(Clone, Copy, Debug)]
     pub struct RegisterService;
 
@@ -353,12 +353,12 @@ pub mod register_gorums {
         }
     }
 
-    /// A [`RegisterReplica`] as a service of a server.
+    /// Wraps a [`RegisterReplica`] so that it can be added to a server.
     pub type RegisterReplicaServer = gorums_runtime::server::ReplicaServer<
         RegisterService,
     >;
 
-    /// The service's methods as types.
+    /// Marker types for the service's methods.
     pub mod methods {
         /// `grid.Register/Read`
         #[derive(Clone, Copy, Debug)]
