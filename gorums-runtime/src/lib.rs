@@ -53,17 +53,17 @@
 //! # }
 //! ```
 //!
-//! # Both sides
+//! # Clients and servers
 //!
-//! A [`Transport`] carries the calls: one ordered stream per node, or plain gRPC, with which a replica can be any gRPC
-//! server in any language. In Rust, a replica implements the trait that is generated for its service. Its handlers
-//! learn about their call from a [`Context`], and send streams of replies to a [`ReplySink`]. A [`Server`] serves the
-//! replica over both transports; a [`server::Router`] adds it to a tonic server of your own.
+//! A [`Transport`] carries the calls: either one ordered stream per node, or plain gRPC, which works with any gRPC
+//! server in any language. In Rust, a replica implements the trait generated for its service. Its handlers receive a
+//! [`Context`] that describes the call, and stream replies through a [`ReplySink`]. A [`Server`] serves the replica
+//! over both transports; a [`server::Router`] adds it to your own tonic server.
 //!
 //! # Peers
 //!
-//! Replicas that call each other form a [`System`]: each process serves its peers, knows which of them calls, and has a
-//! configuration of all members, itself included.
+//! Replicas that call each other form a [`System`]: each process serves its peers, knows which peer is calling, and has
+//! a configuration of all members, including itself.
 //!
 //! # Where to look
 //!
@@ -74,9 +74,9 @@
 //! | [`Connectivity`] | which nodes are connected |
 //! | [`ManagerBuilder`] | options of a manager and its connections, including TLS |
 //! | [`CallOptions`] | options of calls |
-//! | [`quorum`] | quorum systems: built, combined, parsed, checked |
+//! | [`quorum`] | building, combining, parsing and checking quorum systems |
 //! | [`calls`] | the types behind a call: futures, handles, aggregations |
-//! | [`errors`] | why a call, a node, a configuration, a manager or a server failed |
+//! | [`errors`] | error types |
 //! | [`server`] | routers, limits, bound and running servers |
 //! | [`telemetry`] | the spans and events of calls |
 //! | [`testing`] | in-memory replicas, and results for mocks to return |
@@ -85,14 +85,14 @@
 //!
 //! No feature is on by default.
 //!
-//! * `tls-ring`, `tls-aws-lc`: TLS at managers and servers, with that cryptography. If both are on, ring is used.
-//! * `tls-native-roots`, `tls-webpki-roots`: the certificate authorities that the platform or Mozilla trusts, for
+//! * `tls-ring`, `tls-aws-lc`: TLS for managers and servers, with that crypto provider. If both are on, ring is used.
+//! * `tls-native-roots`, `tls-webpki-roots`: the platform's or Mozilla's root certificates, for
 //!   `CredentialsBuilder::public_authorities`.
 //! * `gzip`, `zstd`: compression of requests and replies.
-//! * `histogram`: an interceptor, `Latencies`, that collects how long calls take.
-//! * `metrics`: figures for monitoring, in the module `metrics`. `prometheus`: the same, as a collector of the crate
-//!   prometheus-client.
-//! * `opentelemetry`: handlers' spans as children of their callers', by the interceptor `TraceContext`.
+//! * `histogram`: the `Latencies` interceptor, which records call latencies.
+//! * `metrics`: the `metrics` module, with counters, gauges and histograms for monitoring.
+//! * `prometheus`: a collector that exports those metrics through the prometheus-client crate.
+//! * `opentelemetry`: the `TraceContext` interceptor, which propagates traces from callers to handlers.
 //! * `health`, `reflection`: gRPC's standard health and reflection services at a [`Server`].
 
 // docs.rs shows which feature an item needs.
@@ -121,7 +121,7 @@ pub use observe::metrics;
 #[doc(inline)]
 pub use observe::telemetry;
 
-// The services of the guide are generated like those of other crates.
+// The guide's generated code refers to this crate by name.
 #[cfg(any(doc, feature = "_guide"))]
 extern crate self as gorums_runtime;
 
@@ -162,7 +162,7 @@ pub use hidden::compat::*;
 #[doc(hidden)]
 pub use hidden::fuzz;
 
-/// The types behind a call: before it starts, while it runs, and once it is decided.
+/// Futures, handles and results of calls.
 ///
 /// Generated methods return the types at the crate's root: [`QuorumCall`], [`AggregateCall`], [`Correctable`],
 /// [`NodeCall`], [`Unicast`] and [`Multicast`]. The methods of those return the types of this module.

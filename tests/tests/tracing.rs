@@ -534,12 +534,12 @@ async fn failed_handshakes_are_reported_with_address_and_remedy() {
         (
             &encrypted,
             Some(trusting()),
-            "the client has no certificate; give it one that",
+            "the client has no certificate; give it one signed by",
         ),
         (
             &encrypted,
             Some(stranger.credentials_trusting(&["client"], &[&authority])),
-            "the client's certificate is not signed by a trusted authority",
+            "the client's certificate is not signed by a trusted CA",
         ),
         (
             &encrypted,
@@ -549,7 +549,7 @@ async fn failed_handshakes_are_reported_with_address_and_remedy() {
         (
             &encrypted,
             Some(stranger.credentials(&["client"])),
-            "the client does not accept this server's certificate: its authority is unknown",
+            "the client does not accept this server's certificate: its CA is unknown",
         ),
         (
             &plain,

@@ -1,5 +1,4 @@
-//! Parts of the hot path, one by one, for this repository's benchmarks. Not a public interface: it changes with the
-//! code that it measures.
+//! Hot-path internals for this repository's benchmarks. Not a stable API.
 
 use bytes::Bytes;
 use prost::Message;
@@ -11,11 +10,11 @@ use crate::wire::{Frame, Head, MethodName, StreamMessage};
 /// The length of gRPC's prefix of a message.
 const PREFIX: usize = 5;
 
-/// Encodes a request as node streams carry it.
+/// Encodes a request as a node stream message.
 ///
 /// # Errors
 ///
-/// If it is larger than gRPC's limit.
+/// Fails if the message exceeds gRPC's limit.
 pub fn encode(
     number: u64,
     method: &MethodDescriptor,
@@ -39,8 +38,7 @@ impl AsRef<[u8]> for Encoded {
     }
 }
 
-/// Returns the payload of a message that [`encode`] made, as a receiver extracts it. `None` if it is not such a
-/// message.
+/// Decodes the output of [`encode`] and returns its payload, or `None` if it is malformed.
 pub fn decode(message: &Bytes) -> Option<Bytes> {
     let message = StreamMessage::decode(message.get(PREFIX..)?, message);
     message.ok().map(|message| message.payload().share())
@@ -53,7 +51,7 @@ mod tests {
     static READ: MethodDescriptor = MethodDescriptor::new("/p.S/M");
 
     #[test]
-    fn what_is_measured_is_done() {
+    fn encode_and_decode_round_trip() {
         let request = "request".to_string();
         let message = encode(1, &READ, &request).expect("it is small");
         let message = Bytes::copy_from_slice(message.as_ref());

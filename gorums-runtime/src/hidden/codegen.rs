@@ -1,4 +1,4 @@
-//! What only generated code and messages of the compiler name. It changes with the generator; do not use it by hand.
+//! Support for generated code. It changes with the generator; do not use it directly.
 
 use std::future::Ready;
 

@@ -1,9 +1,7 @@
-//! The names that items had before those of today, for programs of that time.
+//! Former names of public items, kept for backward compatibility.
 
-// Owns nothing: each line says where something is now. May import everything, because nothing imports it.
-
-// Re-exports, not aliases: whoever imports all of the crate's root and all of `errors` finds one item twice, not two items.
-// The compiler does not report them as deprecated.
+// Re-exports rather than type aliases, so that glob imports of both the root and `errors` are not ambiguous. The
+// compiler cannot mark a re-export as deprecated.
 pub use crate::calls::{
     Aggregated, Aggregation, AllReplies, CorrectableCall, Decide, Decided, Decision, FirstReply,
     MulticastCall, NodeCallFuture, QuorumCallFuture, QuorumCallHandle, Responses,
@@ -28,7 +26,7 @@ use crate::{
     Thrifty,
 };
 
-// The options of calls are in most programs, so the compiler does not report these.
+// Not marked as deprecated, because nearly every older program uses them.
 macro_rules! old_setters {
     () => {
         pub fn timeout(self, timeout: Duration) -> Self {
@@ -96,7 +94,7 @@ impl<M: Method> NodeCall<M> {
 
 #[doc(hidden)]
 impl NodeError {
-    #[deprecated(note = "it is `node_id`")]
+    #[deprecated(note = "renamed to `node_id`")]
     pub fn node(&self) -> NodeId {
         self.node_id()
     }
@@ -104,7 +102,7 @@ impl NodeError {
 
 #[doc(hidden)]
 impl<T> Replies<T> {
-    #[deprecated(note = "it is `node_ids`")]
+    #[deprecated(note = "renamed to `node_ids`")]
     pub fn nodes(&self) -> impl DoubleEndedIterator<Item = NodeId> + ExactSizeIterator {
         self.node_ids()
     }
@@ -112,7 +110,7 @@ impl<T> Replies<T> {
 
 #[doc(hidden)]
 impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
-    #[deprecated(note = "it is `with_node_ids`")]
+    #[deprecated(note = "renamed to `with_node_ids`")]
     pub fn with_nodes(self) -> WithNodes<M, Q> {
         self.with_node_ids()
     }
@@ -120,7 +118,7 @@ impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
 
 #[doc(hidden)]
 impl<T: Send + 'static> QuorumCallHandle<T> {
-    #[deprecated(note = "it is `with_node_ids`")]
+    #[deprecated(note = "renamed to `with_node_ids`")]
     pub fn with_nodes(self) -> impl Future<Output = Result<Decided<T>, QuorumCallError>> + Send {
         self.with_node_ids()
     }
@@ -149,7 +147,7 @@ mod tests {
     use crate::{Aggregation, NodeError, NodeId};
 
     #[test]
-    fn old_names_mean_what_they_meant() {
+    fn old_names_still_work() {
         assert_eq!(Aggregation::Majority, crate::calls::Aggregation::Majority);
         let error: NodeError = node_error(NodeId::new(2), Status::aborted("no"));
         assert_eq!(error.node(), NodeId::new(2));

@@ -1,5 +1,4 @@
-//! The decoder of node streams, for this repository's fuzzing. Not a public interface: it changes with the code that it
-//! tests.
+//! The node stream decoder, for this repository's fuzz targets. Not a stable API.
 
 use bytes::Bytes;
 use tonic::{Code, Status};
@@ -10,7 +9,7 @@ use crate::wire::{Deframer, Head, MethodName, Received, RpcStatus, StreamMessage
 #[derive(Debug)]
 pub struct Deframing(Deframer);
 
-/// What the bytes contain.
+/// An item produced by the deframer.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
     /// A message.
@@ -19,34 +18,34 @@ pub enum Event {
     Malformed,
     /// A message that is too large.
     TooLarge {
-        /// Its number, if that is in its beginning.
+        /// The call number, if it is near the start of the message.
         number: u64,
-        /// Its method, if that is in its beginning.
+        /// The method name, if it is near the start of the message.
         method: Vec<u8>,
     },
 }
 
-/// A message, copied.
+/// An owned copy of a decoded message.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Message {
     /// The call's number.
     pub number: u64,
     /// The method's name.
     pub method: Vec<u8>,
-    /// The code and text of its failure, unless it has too much metadata.
+    /// The status code and message of a failure. `None` if `has_excess` is set.
     pub failure: Option<(Code, String)>,
-    /// The keys and values of its metadata.
+    /// The metadata entries.
     pub entries: Vec<(String, String)>,
-    /// Whether it has more metadata than is accepted.
+    /// Whether the metadata exceeds the limits.
     pub has_excess: bool,
     /// The application's message.
     pub payload: Vec<u8>,
 }
 
 impl Deframing {
-    /// Accepts messages of at most `most` bytes.
-    pub fn new(most: usize) -> Self {
-        Self(Deframer::new(most))
+    /// Creates a deframer for messages of up to `max_bytes`.
+    pub fn new(max_bytes: usize) -> Self {
+        Self(Deframer::new(max_bytes))
     }
 
     /// Adds bytes. Call it only after [`next`](Self::next) has returned `None`.
@@ -58,8 +57,8 @@ impl Deframing {
     ///
     /// # Errors
     ///
-    /// If the stream cannot go on.
-    #[expect(clippy::should_implement_trait, reason = "it is no iterator")]
+    /// Fails on a framing error, which ends the stream.
+    #[expect(clippy::should_implement_trait, reason = "not an iterator")]
     pub fn next(&mut self) -> Result<Option<Event>, Status> {
         let received = self.0.next()?;
         Ok(received.map(|received| match received {
@@ -72,19 +71,19 @@ impl Deframing {
         }))
     }
 
-    /// Whether the bytes so far end with a message.
+    /// Returns whether the input so far ends at a message boundary.
     pub fn is_between_messages(&self) -> bool {
         self.0.is_between_messages()
     }
 
-    /// How many bytes of memory it holds.
+    /// Returns the number of buffered bytes.
     pub fn memory(&self) -> usize {
         self.0.memory()
     }
 }
 
 impl Message {
-    /// Decodes a message without a frame. `None` if the bytes do not decode.
+    /// Decodes a message without its length prefix. Returns `None` if it is malformed.
     pub fn decode(bytes: &Bytes) -> Option<Self> {
         StreamMessage::decode(bytes, bytes).ok().map(Self::of)
     }
@@ -105,8 +104,8 @@ impl Message {
         }
     }
 
-    /// Encodes the message with its frame, with its first entry only and without payload. `None` if it is larger than
-    /// gRPC's limit.
+    /// Encodes the message with its length prefix, its first metadata entry and no payload. Returns `None` if it
+    /// exceeds gRPC's limit.
     pub fn encode(&self) -> Option<Vec<u8>> {
         let failure = self.failure.as_ref();
         let status = failure.map(|(code, text)| RpcStatus::of(&Status::new(*code, text.as_str())));

@@ -8,14 +8,14 @@ use std::{fmt, io};
 
 use super::id::NodeId;
 
-/// The address of a node: what to connect to.
+/// A parsed node address.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Address {
     /// An IP address and a port.
     Socket(SocketAddr),
-    /// A name, which may stand for different IP addresses at different times.
+    /// A host name, which may resolve to different IP addresses over time.
     Name {
-        /// `host:port`, in lower case but for the zone of an IPv6 address.
+        /// `host:port` in lower case, except for an IPv6 zone.
         name: String,
         port: u16,
     },
@@ -24,16 +24,11 @@ pub(crate) enum Address {
     Unix(Arc<Path>),
 }
 
-/// What the address of a Unix socket begins with.
 #[cfg(unix)]
-const UNIX: &str = "unix:";
+const UNIX_PREFIX: &str = "unix:";
 
 impl Address {
-    /// Parses `host:port`, or `unix:PATH`.
-    ///
-    /// # Errors
-    ///
-    /// If it is something else, with what is wrong with it.
+    /// Parses `host:port` or `unix:PATH`.
     pub(crate) fn parse(text: &str) -> io::Result<Self> {
         let text = Self::trim(text);
         #[cfg(unix)]
@@ -45,7 +40,7 @@ impl Address {
         }
         let (host, port) = Self::split(text)?;
         if port == 0 {
-            return invalid("port 0 is not a port to connect to");
+            return invalid("cannot connect to port 0");
         }
         if let Ok(socket) = text.parse() {
             return Ok(Self::Socket(socket));
@@ -64,7 +59,7 @@ impl Address {
                 "it has more than one colon"
             });
         }
-        // Zones are names of interfaces, whose case matters.
+        // A zone is an interface name, which is case-sensitive.
         let zone = text.find('%').unwrap_or(text.len());
         let name = text[..zone].to_ascii_lowercase() + &text[zone..];
         Ok(Self::Name { name, port })
@@ -78,7 +73,7 @@ impl Address {
     /// Returns the path of `unix:PATH`, or `None` for another kind of address.
     #[cfg(unix)]
     pub(crate) fn unix_path(text: &str) -> io::Result<Option<&str>> {
-        match text.strip_prefix(UNIX) {
+        match text.strip_prefix(UNIX_PREFIX) {
             Some("") => invalid("it has no path"),
             path => Ok(path),
         }
@@ -97,7 +92,7 @@ impl Address {
             return invalid("it starts with a node id and `=`, which are not part of an address");
         }
         if text.contains("://") {
-            return invalid("it has a scheme, which addresses do not have here");
+            return invalid("it has a scheme; write host:port");
         }
         let Some((host, port)) = text.rsplit_once(':').filter(|_| !text.ends_with(']')) else {
             return invalid("it has no port");
@@ -111,7 +106,7 @@ impl Address {
         }
     }
 
-    /// The port. A Unix socket has none.
+    /// Returns the port, or `None` for a Unix socket.
     pub(crate) fn port(&self) -> Option<u16> {
         match self {
             Self::Socket(socket) => Some(socket.port()),
@@ -122,22 +117,22 @@ impl Address {
     }
 }
 
-fn invalid<T>(why: &str) -> io::Result<T> {
-    Err(io::Error::new(io::ErrorKind::InvalidInput, why))
+fn invalid<T>(reason: &str) -> io::Result<T> {
+    Err(io::Error::new(io::ErrorKind::InvalidInput, reason))
 }
 
-/// A node's id and addresses, as errors and events name them.
+/// A node's id and address.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeAddress {
     pub(crate) id: NodeId,
     /// The address as it was given to the manager, such as `localhost:8080`.
     pub(crate) name: Arc<str>,
-    /// The same, parsed.
+    /// The parsed form of `name`.
     pub(crate) address: Address,
 }
 
 impl NodeAddress {
-    /// The address as it was given, without its port and without the zone of an IPv6 address. Of a Unix socket, its path.
+    /// Returns the host without port and IPv6 zone, or the path of a Unix socket.
     pub(crate) fn host(&self) -> &str {
         #[cfg(unix)]
         if let Address::Unix(path) = &self.address {
@@ -157,14 +152,14 @@ impl NodeAddress {
     }
 }
 
-/// The id and the address: `node 3670673580 (127.0.0.1:8080)`.
+/// Formats as `node 3670673580 (127.0.0.1:8080)`.
 impl fmt::Display for NodeAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "node {} ({})", self.id, self.name)
     }
 }
 
-/// A node as it was given to a manager.
+/// A node's id and address, as given to a manager.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NodeSpec {
@@ -185,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_is_a_host_and_a_port() {
+    fn parses_host_and_port() {
         for socket in ["127.0.0.1:80", "[::1]:80"] {
             let parsed = socket.parse().expect("an address");
             let address = Address::parse(socket).expect("an address");
@@ -200,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn the_zone_of_an_ipv6_address_keeps_its_case() {
+    fn ipv6_zone_is_case_sensitive() {
         let parse = |text| Address::parse(text).expect("an address");
         assert_eq!(parse("[FE80::1%eth0]:80"), parse("[fe80::1%eth0]:80"));
         assert_ne!(parse("[fe80::1%ETH0]:80"), parse("[fe80::1%eth0]:80"));
@@ -208,24 +203,24 @@ mod tests {
 
     #[cfg(unix)]
     #[test]
-    fn a_unix_socket_is_a_path() {
+    fn parses_unix_socket_path() {
         for path in ["/run/replica.sock", "replica.sock", "./with:colon"] {
             let address = Address::parse(&format!("unix:{path}")).expect("an address");
             assert_eq!(address, Address::Unix(Path::new(path).into()));
             assert_eq!(address.port(), None);
         }
-        for (text, why) in [
+        for (text, reason) in [
             ("unix:", "no path"),
             ("unix:///run/replica.sock", "unix:PATH"),
         ] {
             let error = Address::parse(text).expect_err(text);
-            assert!(error.to_string().contains(why), "{text}: {error}");
+            assert!(error.to_string().contains(reason), "{text}: {error}");
         }
     }
 
     #[test]
-    fn anything_else_is_refused_with_the_reason() {
-        for (text, why) in [
+    fn invalid_address_is_rejected_with_reason() {
+        for (text, reason) in [
             ("", "no port"),
             ("localhost", "no port"),
             (":80", "no host"),
@@ -240,7 +235,7 @@ mod tests {
             ("dns:///localhost:80", "scheme"),
         ] {
             let error = Address::parse(text).expect_err(text);
-            assert!(error.to_string().contains(why), "{text}: {error}");
+            assert!(error.to_string().contains(reason), "{text}: {error}");
         }
     }
 }

@@ -10,16 +10,16 @@ use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
 use crate::util::{Panicked, decode_error, guard};
 
-/// A request or a reply of any method, for code that sees the calls of all methods.
+/// A type-erased request or reply, for code such as interceptors that handles every method.
 pub struct AnyMessage(Box<dyn Erased>);
 
-/// What all messages can do.
+/// The dyn-compatible operations on a message.
 trait Erased: Any + Message {
     fn to_bytes(&self) -> Vec<u8>;
 
     fn write_to(&self, buffer: &mut EncodeBuf<'_>);
 
-    fn name_of_type(&self) -> &'static str;
+    fn type_name(&self) -> &'static str;
 }
 
 impl<T: Message + Any> Erased for T {
@@ -32,7 +32,7 @@ impl<T: Message + Any> Erased for T {
         self.encode_raw(buffer);
     }
 
-    fn name_of_type(&self) -> &'static str {
+    fn type_name(&self) -> &'static str {
         std::any::type_name::<T>()
     }
 }
@@ -43,23 +43,23 @@ impl AnyMessage {
         Self(Box::new(message))
     }
 
-    /// The message, if its type is `T`.
+    /// Returns a reference to the message if its type is `T`.
     pub fn downcast_ref<T: Message + 'static>(&self) -> Option<&T> {
         let message: &dyn Any = &*self.0;
         message.downcast_ref()
     }
 
-    /// The message, to change it, if its type is `T`.
+    /// Returns a mutable reference to the message if its type is `T`.
     pub fn downcast_mut<T: Message + 'static>(&mut self) -> Option<&mut T> {
         let message: &mut dyn Any = &mut *self.0;
         message.downcast_mut()
     }
 
-    /// The message itself, if its type is `T`.
+    /// Unwraps the message if its type is `T`.
     ///
     /// # Errors
     ///
-    /// The wrapped message, if its type is another one.
+    /// Returns `self` if the message has another type.
     pub fn downcast<T: Message + 'static>(self) -> Result<T, Self> {
         match self.downcast_ref::<T>() {
             Some(_) => {
@@ -71,7 +71,7 @@ impl AnyMessage {
         }
     }
 
-    /// How many bytes the message has when it is encoded.
+    /// Returns the encoded size of the message in bytes.
     pub fn encoded_len(&self) -> usize {
         self.0.encoded_len()
     }
@@ -87,17 +87,17 @@ impl AnyMessage {
     }
 }
 
-/// The type and the size of the message.
+/// Shows the message's type and size, but not its contents.
 impl fmt::Debug for AnyMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("AnyMessage")
-            .field("type", &self.0.name_of_type())
+            .field("type", &self.0.type_name())
             .field("bytes", &self.encoded_len())
             .finish()
     }
 }
 
-/// Encodes messages of any type, and leaves the decoding of those that arrive to whoever knows their type.
+/// A tonic codec that encodes any message, and returns received messages as raw bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AnyCodec;
 
@@ -137,9 +137,9 @@ impl Decoder for AnyCodec {
 
 /// Decodes a reply.
 pub(crate) fn decode<R: Message + Default>(message: impl Buf) -> Result<R, Status> {
-    // The decoder may be the user's own code.
+    // `Message::decode` may be user code.
     let decoded = guard(|| R::decode(message)).map_err(|Panicked(message)| {
-        Status::internal(format!("the decoder of the reply panicked: {message}"))
+        Status::internal(format!("the reply decoder panicked: {message}"))
     })?;
     decoded.map_err(|error| {
         let error = decode_error(&error);
@@ -156,7 +156,7 @@ mod tests {
     use crate::util::DECODE_ERROR;
 
     #[test]
-    fn a_message_is_read_and_changed_by_its_type_only() {
+    fn downcast_requires_matching_type() {
         let mut message = AnyMessage::new("a".to_string());
         assert_eq!(
             message.downcast_ref::<String>().map(String::as_str),
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_of_an_error_in_a_deeply_nested_reply_is_cut() {
+    fn decode_error_of_deeply_nested_reply_is_truncated() {
         let mut bytes = Vec::new();
         for _ in 0..200 {
             let mut outer = vec![1 << 3 | 2];
@@ -227,12 +227,9 @@ mod tests {
     }
 
     #[test]
-    fn a_decoder_that_panics_is_an_error() {
+    fn decoder_panic_becomes_error() {
         let status = decode::<Panicking>(&[8, 1][..]).expect_err("it panics");
         assert_eq!(status.code(), Code::Internal);
-        assert_eq!(
-            status.message(),
-            "the decoder of the reply panicked: as asked"
-        );
+        assert_eq!(status.message(), "the reply decoder panicked: as asked");
     }
 }

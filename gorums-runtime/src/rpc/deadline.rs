@@ -14,39 +14,36 @@ use tonic::Status;
 pub(crate) struct Deadline(Option<Instant>);
 
 impl Deadline {
-    /// `timeout` from now.
+    /// Returns the deadline `now + timeout`.
     pub(crate) fn after(timeout: Option<Duration>) -> Self {
         Self::since(Instant::now(), timeout)
     }
 
-    /// `timeout` after `start`. A timeout beyond the clock's range is no deadline.
+    /// Returns the deadline `start + timeout`, or no deadline if that overflows the clock.
     pub(crate) fn since(start: Instant, timeout: Option<Duration>) -> Self {
         Self(timeout.and_then(|timeout| start.checked_add(timeout)))
     }
 
-    /// At `instant`.
     pub(crate) fn at(instant: Instant) -> Self {
         Self(Some(instant))
     }
 
-    /// No deadline.
     pub(crate) fn none() -> Self {
         Self(None)
     }
 
-    /// The deadline that a caller sent, in the notation of the gRPC protocol, if its request arrived when the time was `came`. A
-    /// malformed one counts as none.
+    /// Returns the deadline of a request with the `grpc-timeout` value `timeout`. A malformed value is ignored.
     #[inline]
-    pub(crate) fn received(came: Instant, timeout: Option<&str>) -> Self {
-        Self::since(came, timeout.and_then(parse_grpc_timeout))
+    pub(crate) fn received(received_at: Instant, timeout: Option<&str>) -> Self {
+        Self::since(received_at, timeout.and_then(parse_grpc_timeout))
     }
 
-    /// The same, or `timeout` from now if that is earlier.
+    /// Returns the earlier of this deadline and `now + timeout`.
     pub(crate) fn within(self, timeout: Duration) -> Self {
         self.or_earlier(Self::after(Some(timeout)))
     }
 
-    /// The earlier of both.
+    /// Returns the earlier of two deadlines.
     pub(crate) fn or_earlier(self, other: Self) -> Self {
         match (self.0, other.0) {
             (Some(this), Some(other)) => Self(Some(this.min(other))),
@@ -62,17 +59,17 @@ impl Deadline {
         self.0.is_some_and(|at| at <= Instant::now())
     }
 
-    /// Whether it had passed at `instant`.
+    /// Returns whether the deadline is at or before `instant`.
     pub(crate) fn had_passed(self, instant: Instant) -> bool {
         self.0.is_some_and(|at| at <= instant)
     }
 
-    /// The status of a call on a node that has not answered by the deadline.
+    /// Returns the status for a node that has not replied by the deadline.
     pub(crate) fn exceeded() -> Status {
         Status::deadline_exceeded("no reply before the deadline")
     }
 
-    /// A future that is ready at the deadline. With a deadline it needs a tokio runtime.
+    /// Returns a future that completes at the deadline. If there is a deadline, polling requires a tokio runtime.
     pub(crate) fn alarm(self) -> Alarm {
         match self.0 {
             Some(at) => Alarm::At(at),
@@ -80,22 +77,22 @@ impl Deadline {
         }
     }
 
-    /// The time left: zero once the deadline has passed.
+    /// Returns the remaining time, which is zero once the deadline has passed.
     pub(crate) fn remaining(self) -> Option<Duration> {
         self.0
             .map(|at| at.saturating_duration_since(Instant::now()))
     }
 
-    /// The time that was left at `instant`, in the notation of the gRPC protocol.
+    /// Returns the time remaining at `instant` as a `grpc-timeout` value.
     pub(crate) fn grpc_timeout(self, instant: Instant) -> Option<GrpcTimeout> {
         let left = self.0.map(|at| at.saturating_duration_since(instant));
         left.map(GrpcTimeout::new)
     }
 }
 
-/// A future that is ready once its deadline has passed.
+/// A future that completes at a deadline.
 ///
-/// Polling it again from the same task is cheap: the timer is set at the first poll only.
+/// Repeated polls from one task are cheap, because only the first registers the timer.
 #[derive(Debug)]
 pub(crate) enum Alarm {
     Never,
@@ -106,9 +103,9 @@ pub(crate) enum Alarm {
 #[derive(Debug)]
 pub(crate) struct Timer {
     sleep: Pin<Box<Sleep>>,
-    /// The runtime that keeps the time.
+    /// The runtime that drives `sleep`.
     runtime: Option<Id>,
-    /// The task that it is going to wake.
+    /// The waker registered with `sleep`.
     task: Option<Waker>,
 }
 
@@ -129,20 +126,19 @@ impl Timer {
             return Poll::Pending;
         }
         if self.task.is_some() {
-            let here = current_runtime();
-            if here.is_some() && here != self.runtime {
-                // The other runtime may have ended, and its timer would panic then.
+            let current = current_runtime();
+            if current.is_some() && current != self.runtime {
+                // Polling the old timer would panic if its runtime has shut down.
                 *self = Self::new(self.sleep.deadline());
             }
         }
-        // A task that has used up its cooperative budget could not set the timer otherwise.
+        // Register the timer even if the task has exhausted its cooperative budget.
         let outcome = pin!(unconstrained(self.sleep.as_mut())).poll(cx);
         self.task = Some(cx.waker().clone());
         outcome
     }
 }
 
-/// The runtime of this thread, if it has one.
 fn current_runtime() -> Option<Id> {
     Handle::try_current().ok().map(|runtime| runtime.id())
 }
@@ -164,40 +160,42 @@ impl Future for Alarm {
 /// The header that carries the time until the caller's deadline.
 pub(crate) const GRPC_TIMEOUT: &str = "grpc-timeout";
 
-/// The largest number in a timeout: eight digits.
-const LARGEST: u64 = 99_999_999;
+/// gRPC allows eight digits in a timeout.
+const MAX_TIMEOUT_VALUE: u64 = 99_999_999;
 
-/// A timeout as it is sent: up to eight digits, and a unit from hours to nanoseconds.
+/// An encoded `grpc-timeout` value: up to eight digits and a unit.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GrpcTimeout {
     bytes: [u8; 9],
-    /// Where the text begins among them.
-    begin: u8,
+    /// The offset of the first digit in `bytes`.
+    start: u8,
 }
 
 impl GrpcTimeout {
-    /// `timeout`, rounded down to the finest unit in which it has eight digits at most.
+    /// Encodes `timeout`, rounded down to the finest unit that fits in eight digits.
     pub(crate) fn new(timeout: Duration) -> Self {
         let seconds = timeout.as_secs();
-        let (value, unit) = if seconds <= LARGEST / 1_000 {
-            // It is less than 2^64.
+        let (value, unit) = if seconds <= MAX_TIMEOUT_VALUE / 1_000 {
+            // The check above keeps the cast lossless.
             match timeout.as_nanos() as u64 {
-                nanoseconds @ ..=LARGEST => (nanoseconds, b'n'),
-                nanoseconds if nanoseconds / 1_000 <= LARGEST => (nanoseconds / 1_000, b'u'),
+                nanoseconds @ ..=MAX_TIMEOUT_VALUE => (nanoseconds, b'n'),
+                nanoseconds if nanoseconds / 1_000 <= MAX_TIMEOUT_VALUE => {
+                    (nanoseconds / 1_000, b'u')
+                }
                 nanoseconds => (nanoseconds / 1_000_000, b'm'),
             }
-        } else if seconds <= LARGEST {
+        } else if seconds <= MAX_TIMEOUT_VALUE {
             (seconds, b'S')
-        } else if seconds / 60 <= LARGEST {
+        } else if seconds / 60 <= MAX_TIMEOUT_VALUE {
             (seconds / 60, b'M')
         } else {
-            (LARGEST.min(seconds / 60 / 60), b'H')
+            (MAX_TIMEOUT_VALUE.min(seconds / 60 / 60), b'H')
         };
-        let (mut bytes, mut begin, mut rest) = ([b'0'; 9], 8, value);
-        bytes[begin] = unit;
+        let (mut bytes, mut start, mut rest) = ([b'0'; 9], 8, value);
+        bytes[start] = unit;
         loop {
-            begin -= 1;
-            bytes[begin] = b'0' + (rest % 10) as u8;
+            start -= 1;
+            bytes[start] = b'0' + (rest % 10) as u8;
             rest /= 10;
             if rest == 0 {
                 break;
@@ -205,19 +203,18 @@ impl GrpcTimeout {
         }
         Self {
             bytes,
-            begin: begin as u8,
+            start: start as u8,
         }
     }
 
-    /// What is sent.
     #[inline]
     pub(crate) fn as_str(&self) -> &str {
-        // They are ASCII.
-        std::str::from_utf8(&self.bytes[usize::from(self.begin)..]).unwrap_or_default()
+        // Cannot fail: the bytes are ASCII.
+        std::str::from_utf8(&self.bytes[usize::from(self.start)..]).unwrap_or_default()
     }
 }
 
-/// Reads a timeout.
+/// Parses a `grpc-timeout` value.
 pub(crate) fn parse_grpc_timeout(timeout: &str) -> Option<Duration> {
     let (unit, digits) = timeout.as_bytes().split_last()?;
     if digits.is_empty() || digits.len() > 8 || !digits.iter().all(u8::is_ascii_digit) {
@@ -255,12 +252,12 @@ mod tests {
     }
 
     #[test]
-    fn a_timeout_beyond_the_clock_is_no_deadline() {
+    fn overflowing_timeout_means_no_deadline() {
         assert_eq!(Deadline::after(Some(Duration::MAX)), Deadline::after(None));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_deadline_within_a_timeout_is_the_earlier_of_both() {
+    async fn within_returns_earlier_deadline() {
         let [short, long] = [1, 2].map(Duration::from_secs);
         for (deadline, timeout) in [(short, long), (long, short)] {
             let deadline = Deadline::after(Some(deadline)).within(timeout);
@@ -272,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn an_alarm_goes_off_on_another_runtime_when_that_where_it_was_set_has_ended() {
+    fn timer_fires_after_its_first_runtime_shuts_down() {
         let runtime = || tokio::runtime::Runtime::new().expect("a runtime");
         let (first, other) = (runtime(), runtime());
         let deadline = Deadline::after(Some(Duration::from_millis(20)));
@@ -284,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn a_timeout_is_read_in_the_notation_of_grpc() {
+    fn parses_grpc_timeout() {
         for (text, timeout) in [
             ("2H", Duration::from_secs(7200)),
             ("3M", Duration::from_secs(180)),
@@ -301,14 +298,14 @@ mod tests {
     }
 
     #[test]
-    fn a_timeout_of_a_million_years_fits_the_protocol() {
+    fn huge_grpc_timeout_saturates() {
         let years = Duration::from_secs(1_000_000 * 365 * 24 * 60 * 60);
         assert_eq!(GrpcTimeout::new(years).as_str(), "99999999H");
         assert_eq!(GrpcTimeout::new(Duration::MAX).as_str(), "99999999H");
     }
 
     #[test]
-    fn a_timeout_is_written_in_the_finest_unit_that_has_room_for_it() {
+    fn grpc_timeout_uses_finest_unit_that_fits() {
         for (timeout, text) in [
             (Duration::ZERO, "0n"),
             (Duration::from_nanos(99_999_999), "99999999n"),

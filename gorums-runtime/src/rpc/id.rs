@@ -1,17 +1,17 @@
-//! Identities of nodes and configurations.
+//! Node and configuration ids.
 
 use std::fmt;
 use std::net::SocketAddr;
 use std::num::ParseIntError;
 use std::str::FromStr;
 
-/// The identity of a node within its manager's pool.
+/// The id of a node, unique within its manager.
 ///
-/// Either chosen by the user, above 0, or derived from the node's address with [`NodeId::from_address`], so that
-/// all processes that know the same addresses agree on the ids.
+/// You can choose any id above 0. Otherwise it is derived with [`NodeId::from_address`], so processes that use the same
+/// addresses agree on the ids.
 ///
-/// It has 32 bits, like those that members send each other, also to members in Go. If your protocol has longer ids, number
-/// its members, and keep the ids in the protocol's own messages.
+/// Ids have 32 bits, as in the wire protocol shared with Gorums for Go. If your protocol has longer ids, number its
+/// members and carry the long ids in your own messages.
 ///
 /// ```
 /// use gorums_runtime::NodeId;
@@ -24,23 +24,22 @@ use std::str::FromStr;
 pub struct NodeId(u32);
 
 impl NodeId {
-    /// The node id `id`. A manager refuses the id 0.
+    /// Creates a node id. A manager rejects the id 0.
     pub const fn new(id: u32) -> Self {
         Self(id)
     }
 
-    /// The id that a node has when only its address is given: FNV-1a, 32 bits, of `ip:port`. This is the rule of
-    /// Gorums (2017).
+    /// Derives an id from an address: the 32-bit FNV-1a hash of `ip:port`, as in Gorums before v0.2.
     pub fn from_address(address: SocketAddr) -> Self {
         Self::from_text(&address.to_string())
     }
 
-    /// The id that a node has when only `text`, the address of a Unix socket, is given: by the same rule.
+    /// Derives an id from a textual address, such as that of a Unix socket.
     pub(crate) fn from_text(text: &str) -> Self {
         Self(fnv_1a(text.bytes()))
     }
 
-    /// The id as a number.
+    /// Returns the id as an integer.
     pub const fn get(self) -> u32 {
         self.0
     }
@@ -66,20 +65,20 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// The identity of a configuration: the same for the same set of nodes, in whatever order, in every process.
+/// The id of a configuration. It depends only on the set of node ids, so all processes agree on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ConfigurationId(u32);
 
 impl ConfigurationId {
-    /// The id of the configuration of `nodes`: FNV-1a, 32 bits, of the sorted node ids, each as four bytes in
-    /// little-endian order. This is the rule of Gorums (2017).
+    /// Computes the id of a set of nodes: the 32-bit FNV-1a hash of the sorted node ids, each as four little-endian
+    /// bytes, as in Gorums before v0.2.
     pub fn of(nodes: impl IntoIterator<Item = NodeId>) -> Self {
         let mut nodes: Vec<NodeId> = nodes.into_iter().collect();
         nodes.sort_unstable();
         Self(fnv_1a(nodes.iter().flat_map(|node| node.0.to_le_bytes())))
     }
 
-    /// The id as a number.
+    /// Returns the id as an integer.
     pub const fn get(self) -> u32 {
         self.0
     }
@@ -112,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn node_ids_are_those_of_gorums_2017() {
+    fn node_ids_match_go_gorums() {
         assert_eq!(
             ids(),
             [
@@ -124,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configurations_id_does_not_depend_on_the_order_of_its_nodes() {
+    fn configuration_id_ignores_node_order() {
         let mut ids = ids();
         assert_eq!(
             ConfigurationId::of(ids.iter().copied()).get(),

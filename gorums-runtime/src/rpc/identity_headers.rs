@@ -5,21 +5,21 @@ use tonic::Status;
 
 use super::id::NodeId;
 
-/// The header by which a client, or a server that belongs to a system, says which node it is.
+/// The header that carries the sender's node id.
 const NODE_ID: &str = "gorums-node-id";
 
-/// The header by which a member of a system says which cluster it belongs to.
+/// The header that carries the name of the sender's cluster.
 const CLUSTER: &str = "gorums-cluster";
 
-/// The node id of a client that has no id of its own and accepts calls.
+/// The node id sent by a client that has no id but accepts reverse calls.
 pub(crate) const DYNAMIC: u32 = 0;
 
-/// Adds the header by which a client without an id says that it accepts calls.
+/// Announces that a client without an id accepts reverse calls.
 pub(crate) fn accept_calls(headers: &mut HeaderMap) {
     headers.insert(NODE_ID, HeaderValue::from(DYNAMIC));
 }
 
-/// Introduces the sender of `headers` like that of `metadata`, which may have introduced itself or not.
+/// Copies any identity headers from `metadata` to `headers`.
 pub(crate) fn introduce_like(metadata: &HeaderMap, headers: &mut HeaderMap) {
     for name in [NODE_ID, CLUSTER] {
         if let Some(value) = metadata.get(name) {
@@ -28,7 +28,7 @@ pub(crate) fn introduce_like(metadata: &HeaderMap, headers: &mut HeaderMap) {
     }
 }
 
-/// How a member of a system introduces itself: to the servers that it calls, and to the clients that call it.
+/// The node id and cluster name that a system member sends in its requests and responses.
 #[derive(Clone, Debug)]
 pub(crate) struct Introduction {
     id: NodeId,
@@ -36,10 +36,9 @@ pub(crate) struct Introduction {
 }
 
 impl Introduction {
-    /// The longest name of a cluster, in bytes.
-    const LONGEST_CLUSTER: usize = 128;
+    const MAX_CLUSTER_NAME_BYTES: usize = 128;
 
-    /// The introduction of member `id` of a system. If the system's cluster has a name, members of others are refused.
+    /// Creates the identity of member `id`. With a `cluster` name, members of other clusters are rejected.
     ///
     /// Returns `None` if the name is not 1 to 128 visible ASCII characters.
     pub(crate) fn new(id: NodeId, cluster: Option<&str>) -> Option<Self> {
@@ -51,17 +50,16 @@ impl Introduction {
     }
 
     fn cluster(name: &str) -> Option<HeaderValue> {
-        let is_name = (1..=Self::LONGEST_CLUSTER).contains(&name.len())
+        let is_valid = (1..=Self::MAX_CLUSTER_NAME_BYTES).contains(&name.len())
             && name.bytes().all(|byte| byte.is_ascii_graphic());
-        is_name.then(|| HeaderValue::try_from(name).ok()).flatten()
+        is_valid.then(|| HeaderValue::try_from(name).ok()).flatten()
     }
 
-    /// The member's id.
     pub(crate) fn id(&self) -> NodeId {
         self.id
     }
 
-    /// Adds the headers that introduce the member.
+    /// Adds the identity headers.
     pub(crate) fn add_to(&self, headers: &mut HeaderMap) {
         headers.insert(NODE_ID, HeaderValue::from(self.id.get()));
         if let Some(cluster) = &self.cluster {
@@ -69,19 +67,15 @@ impl Introduction {
         }
     }
 
-    /// Checks that a peer with these headers does not belong to another cluster.
-    ///
-    /// # Errors
-    ///
-    /// If it does.
+    /// Fails if a peer's `headers` name a different cluster.
     pub(crate) fn check_cluster(&self, headers: &HeaderMap) -> Result<(), Status> {
         match (&self.cluster, headers.get(CLUSTER)) {
             (Some(ours), Some(theirs)) if ours != theirs => {
                 Err(Status::failed_precondition(format!(
                     "node {} belongs to the cluster {:?}, and its peer to {:?}; correct the address of one of them",
                     self.id,
-                    shown(ours),
-                    shown(theirs)
+                    truncated(ours),
+                    truncated(theirs)
                 )))
             }
             _ => Ok(()),
@@ -89,12 +83,7 @@ impl Introduction {
     }
 }
 
-/// Checks that the node that answered with these headers is the one that was called. A node that does not introduce
-/// itself passes.
-///
-/// # Errors
-///
-/// If it is another one.
+/// Fails if the response `headers` carry a node id other than `expected`.
 fn check_node_id(expected: NodeId, headers: &HeaderMap) -> Result<(), Status> {
     match claimed_id(headers)? {
         Some(id) if id != expected.get() => Err(Status::failed_precondition(format!(
@@ -104,16 +93,12 @@ fn check_node_id(expected: NodeId, headers: &HeaderMap) -> Result<(), Status> {
     }
 }
 
-/// Whether these headers introduce the node `id`.
+/// Returns whether `headers` carry the node id `id`.
 pub(crate) fn introduces(id: NodeId, headers: &HeaderMap) -> bool {
     matches!(claimed_id(headers), Ok(Some(claimed)) if claimed == id.get())
 }
 
-/// Returns the node id in a peer's headers, if there is one.
-///
-/// # Errors
-///
-/// If it is not a decimal number of 32 bits.
+/// Returns the node id in a peer's headers, if any. Fails unless it is a decimal `u32`.
 pub(crate) fn claimed_id(headers: &HeaderMap) -> Result<Option<u32>, Status> {
     let Some(value) = headers.get(NODE_ID) else {
         return Ok(None);
@@ -124,14 +109,14 @@ pub(crate) fn claimed_id(headers: &HeaderMap) -> Result<Option<u32>, Status> {
     let id = is_decimal.then(|| text.parse().ok()).flatten();
     id.map(Some).ok_or_else(|| {
         Status::invalid_argument(format!(
-            "the header {NODE_ID} is {:?}; give a number of 32 bits, or leave it out",
-            shown(value)
+            "the header {NODE_ID} is {:?}; send a 32-bit decimal number, or omit the header",
+            truncated(value)
         ))
     })
 }
 
-/// Returns the beginning of a header's value. A status has room for little more.
-fn shown(value: &HeaderValue) -> String {
+/// Truncates a header value for use in an error message.
+fn truncated(value: &HeaderValue) -> String {
     value
         .to_str()
         .unwrap_or("not ASCII")
@@ -140,22 +125,17 @@ fn shown(value: &HeaderValue) -> String {
         .collect()
 }
 
-/// Who may answer the calls on one node.
+/// The identity that a client expects in a node's responses.
 #[derive(Clone, Debug)]
 pub(crate) struct Answerer {
-    /// The node's id, if another node at its address is to be refused.
+    /// The expected node id, or `None` to accept any.
     pub(crate) node_id: Option<NodeId>,
-    /// The client's own introduction, if it is a member of a system: nodes of other clusters are refused.
+    /// The client's own identity if it is a system member. Nodes of other clusters are then rejected.
     pub(crate) introduction: Option<Introduction>,
 }
 
 impl Answerer {
-    /// Checks that the node that answered with these headers is the right one. A node that does not introduce itself
-    /// passes.
-    ///
-    /// # Errors
-    ///
-    /// If it is another node, or belongs to another cluster.
+    /// Fails if the response `headers` name another node or cluster. A response without identity headers passes.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), Status> {
         if let Some(introduction) = &self.introduction {
             introduction.check_cluster(headers)?;
@@ -186,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn the_name_of_a_cluster_is_visible_ascii_of_limited_length() {
+    fn cluster_name_is_short_visible_ascii() {
         let id = NodeId::new(1);
         for name in ["a", "prod-1", &"x".repeat(128)] {
             assert!(Introduction::new(id, Some(name)).is_some(), "{name}");
@@ -197,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn peers_of_another_cluster_are_refused_and_those_without_one_are_not() {
+    fn only_a_different_cluster_name_is_rejected() {
         let ours = Introduction::new(NodeId::new(1), Some("prod")).expect("a name");
         assert!(ours.check_cluster(&headers(&[])).is_ok());
         assert!(ours.check_cluster(&headers(&[(CLUSTER, "prod")])).is_ok());
@@ -214,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_of_another_node_is_refused_with_both_ids() {
+    fn wrong_node_error_names_both_ids() {
         let expected = NodeId::new(3);
         assert!(check_node_id(expected, &headers(&[])).is_ok());
         assert!(check_node_id(expected, &headers(&[(NODE_ID, "3")])).is_ok());
@@ -229,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_is_a_decimal_number_of_32_bits() {
+    fn node_id_header_is_decimal_u32() {
         let claimed = |value| claimed_id(&headers(&[(NODE_ID, value)]));
         for (value, id) in [("0", 0), ("7", 7), ("4294967295", u32::MAX)] {
             assert_eq!(claimed(value).expect("a number"), Some(id));

@@ -1,6 +1,6 @@
-//! What generated code tells the runtime about a method.
+//! Method descriptions, supplied by generated code.
 
-/// The facts of one RPC method. Generated code holds them; the runtime holds the logic.
+/// The name and properties of an RPC method.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct MethodDescriptor {
     service: &'static str,
@@ -13,12 +13,12 @@ pub struct MethodDescriptor {
 }
 
 impl MethodDescriptor {
-    /// The method with the gRPC path `path`: `/register.Register/Read` is the method `Read` of the service
-    /// `register.Register`.
+    /// Describes the unary method with the gRPC path `path`. For example, `/register.Register/Read` is the method
+    /// `Read` of the service `register.Register`.
     ///
     /// # Panics
     ///
-    /// When `path` is not of this form. In a constant that is an error of the compiler.
+    /// Panics if `path` does not have this form. In a constant, that is a compile error.
     pub const fn new(path: &'static str) -> Self {
         let (service, name) = match split(path) {
             Some(parts) => parts,
@@ -35,7 +35,7 @@ impl MethodDescriptor {
         }
     }
 
-    /// The same method, if it takes a `stream`.
+    /// Marks the method as client-streaming.
     pub const fn with_request_stream(self) -> Self {
         Self {
             streams_requests: true,
@@ -43,7 +43,7 @@ impl MethodDescriptor {
         }
     }
 
-    /// The same method, if it `returns (stream ...)`.
+    /// Marks the method as server-streaming.
     pub const fn with_reply_stream(self) -> Self {
         Self {
             streams_replies: true,
@@ -51,7 +51,7 @@ impl MethodDescriptor {
         }
     }
 
-    /// The same method, if later requests are handled while one of this method is (`concurrent`).
+    /// Marks the method as [concurrent](Self::is_concurrent).
     pub const fn with_concurrency(self) -> Self {
         Self {
             concurrent: true,
@@ -59,7 +59,7 @@ impl MethodDescriptor {
         }
     }
 
-    /// The same method, if its `idempotency_level`, protobuf's own option, is `NO_SIDE_EFFECTS` or `IDEMPOTENT`.
+    /// Marks the method as idempotent: its protobuf option `idempotency_level` is `NO_SIDE_EFFECTS` or `IDEMPOTENT`.
     pub const fn with_idempotency(self) -> Self {
         Self {
             idempotent: true,
@@ -67,49 +67,51 @@ impl MethodDescriptor {
         }
     }
 
-    /// Whether the method may be executed at some nodes and not at others, and at a node that the call does not need: its
-    /// calls can be [thrifty](crate::Thrifty). A thrifty write is a write to a quorum; the other nodes miss it.
+    /// Returns whether the method is declared idempotent, which allows [thrifty](crate::Thrifty) calls.
+    ///
+    /// Such a method may run on only some of the nodes, and on nodes whose replies are not needed. A thrifty write
+    /// reaches a quorum, and the other nodes miss it.
     pub const fn is_idempotent(&self) -> bool {
         self.idempotent
     }
 
-    /// Whether a node stream's later requests are handled while one of this method is.
+    /// Returns whether later requests on a node stream may start while a handler of this method runs.
     pub const fn is_concurrent(&self) -> bool {
         self.concurrent
     }
 
-    /// Whether each node is sent a stream of requests.
+    /// Returns whether the method is client-streaming.
     pub const fn streams_requests(&self) -> bool {
         self.streams_requests
     }
 
-    /// Whether each node answers with a stream of replies.
+    /// Returns whether the method is server-streaming.
     pub const fn streams_replies(&self) -> bool {
         self.streams_replies
     }
 
-    /// The service's full name, such as `register.Register`.
+    /// Returns the service's full name, such as `register.Register`.
     pub const fn service(&self) -> &'static str {
         self.service
     }
 
-    /// The method's name as in the .proto file, such as `Read`.
+    /// Returns the method's name in the .proto file, such as `Read`.
     pub const fn name(&self) -> &'static str {
         self.name
     }
 
-    /// The gRPC path, such as `/register.Register/Read`.
+    /// Returns the gRPC path, such as `/register.Register/Read`.
     pub const fn path(&self) -> &'static str {
         self.path
     }
 
-    /// The service and the method, such as `register.Register/Read`: the path without its leading slash.
+    /// Returns the path without its leading slash, such as `register.Register/Read`.
     pub fn full_name(&self) -> &'static str {
         self.path.strip_prefix('/').unwrap_or(self.path)
     }
 }
 
-/// The service and the method that a gRPC path names.
+/// Splits a gRPC path into service and method.
 const fn split(path: &'static str) -> Option<(&'static str, &'static str)> {
     let [b'/', rest @ ..] = path.as_bytes() else {
         return None;
@@ -127,20 +129,20 @@ const fn split(path: &'static str) -> Option<(&'static str, &'static str)> {
     Some((service, name.split_at(1).1))
 }
 
-/// One RPC method as a type. Implemented by generated code.
+/// A marker type for an RPC method. Implemented by generated code.
 pub trait Method: Sized + Send + Sync + 'static {
-    /// The message that is sent.
+    /// The request message.
     type Request: prost::Message + Default + 'static;
-    /// The message that each node answers with.
+    /// The reply message.
     type Reply: prost::Message + Default + 'static;
     /// The gRPC path, such as `/register.Register/Read`.
     const PATH: &'static str;
-    /// The method's facts: those of a method with one request and one reply, unless overridden.
+    /// The method's properties. The default describes a unary method.
     const DESCRIPTOR: MethodDescriptor = MethodDescriptor::new(Self::PATH);
 }
 
-/// A method that its proto declares idempotent, so that its calls can be [thrifty](crate::Thrifty). Implemented by generated
-/// code.
+/// A method that is declared idempotent in its .proto file, which allows [thrifty](crate::Thrifty) calls. Implemented
+/// by generated code.
 #[diagnostic::on_unimplemented(
     message = "a call of `{Self}` cannot be thrifty: its proto does not declare it idempotent",
     label = "`{Self}` is not declared idempotent",
@@ -154,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_names_a_service_and_a_method() {
+    fn path_splits_into_service_and_method() {
         let read = MethodDescriptor::new("/register.Register/Read");
         assert_eq!((read.service(), read.name()), ("register.Register", "Read"));
         assert_eq!(read.path(), "/register.Register/Read");
@@ -163,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_path_of_a_method_is_refused() {
+    fn malformed_path_is_rejected() {
         for path in ["", "/", "S/M", "/S", "/S/", "//M"] {
             assert_eq!(split(path), None, "{path}");
         }

@@ -4,34 +4,34 @@ use std::fmt;
 
 use tonic::Code;
 
-/// How a call of a client ended.
+/// The way in which a call ended at the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum CallOutcome {
-    /// Its quorum function decided; responses: their reader stopped reading.
+    /// The quorum function decided, or the caller stopped reading a response stream.
     Decided,
     /// Too few nodes replied; see [`QuorumCallErrorKind`](crate::errors::QuorumCallErrorKind).
     Incomplete,
-    /// Its deadline passed.
+    /// The deadline passed.
     DeadlineExceeded,
-    /// Its manager was closed.
+    /// The manager was closed.
     Closed,
-    /// A function of the user panicked.
+    /// User code, such as the quorum function, panicked.
     Panicked,
-    /// Its node replied; responses: all nodes replied or failed.
+    /// The node replied. For a response stream, every node replied or failed.
     Answered,
-    /// One-way calls: the request was handed to the transport on all nodes.
+    /// A one-way request was handed to the transport for every node.
     Sent,
-    /// One-way calls and calls to one node: with an error.
+    /// A one-way call or a single-node call failed.
     Failed,
-    /// One-way calls: its caller detached it.
+    /// The caller detached a one-way call.
     Detached,
-    /// It was dropped, or the call that it served was given up.
+    /// The call was dropped, or its parent call was cancelled.
     Cancelled,
 }
 
 impl CallOutcome {
-    /// The name, such as `deadline_exceeded`, as spans and metrics have it.
+    /// Returns the name used in spans and metrics, such as `deadline_exceeded`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Decided => "decided",
@@ -48,7 +48,7 @@ impl CallOutcome {
     }
 }
 
-/// The [name](CallOutcome::name).
+/// Formats the outcome as its [name](CallOutcome::name).
 impl fmt::Display for CallOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())

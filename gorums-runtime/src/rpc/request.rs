@@ -11,36 +11,36 @@ use super::deadline::{Deadline, GRPC_TIMEOUT, GrpcTimeout};
 use super::method::{Method, MethodDescriptor};
 use crate::util::Mutex;
 
-/// What the requests of one call have in common, whatever their node and transport.
+/// The attributes that all requests of a call share, on any transport.
 #[derive(Clone, Debug)]
 pub(crate) struct Envelope {
     pub(crate) method: &'static MethodDescriptor,
     pub(crate) deadline: Deadline,
     metadata: Option<Arc<MetadataMap>>,
-    /// The time until the deadline, which the nodes are told.
+    /// The `grpc-timeout` value sent to the nodes.
     timeout: Option<GrpcTimeout>,
 }
 
 impl Envelope {
-    /// The envelope of a call of `M` that starts `now`.
+    /// Creates the envelope for a call of `M` that starts at `now`.
     pub(crate) fn new<M: Method>(
         metadata: Option<Arc<MetadataMap>>,
         deadline: Deadline,
         now: Instant,
     ) -> Self {
-        match M::DESCRIPTOR.streams_requests() {
-            // A stream of messages outlives the call that opens it.
-            true => Self {
-                method: &M::DESCRIPTOR,
-                deadline,
-                metadata,
-                timeout: None,
-            },
-            false => Self::of_one_request::<M>(metadata, deadline, now),
+        if !M::DESCRIPTOR.streams_requests() {
+            return Self::of_one_request::<M>(metadata, deadline, now);
+        }
+        // A request stream outlives the call that opens it, so it carries no timeout.
+        Self {
+            method: &M::DESCRIPTOR,
+            deadline,
+            metadata,
+            timeout: None,
         }
     }
 
-    /// The envelope of what ends at the deadline.
+    /// Creates an envelope that sends the deadline to the nodes, even for a client-streaming method.
     pub(crate) fn of_one_request<M: Method>(
         mut metadata: Option<Arc<MetadataMap>>,
         deadline: Deadline,
@@ -61,12 +61,12 @@ impl Envelope {
         }
     }
 
-    /// The metadata of the requests, without the deadline.
+    /// Returns the request metadata, without the timeout.
     pub(crate) fn metadata(&self) -> Option<&MetadataMap> {
         self.metadata.as_deref()
     }
 
-    /// The time until the deadline as an entry of metadata.
+    /// Returns the `grpc-timeout` metadata entry.
     #[inline]
     pub(crate) fn timeout(&self) -> Option<(&'static str, &str)> {
         let timeout = self.timeout.as_ref()?;
@@ -74,64 +74,64 @@ impl Envelope {
     }
 }
 
-/// Whether the transport has taken a request, or why not.
+/// The result of handing a request to the transport.
 pub(crate) type HandedOver = Result<(), Status>;
 
-/// Reports, once, whether the transport has taken a request.
+/// A one-shot notification that the transport has accepted a request, or failed to.
 #[derive(Clone, Debug)]
-pub(crate) struct Receipt(Arc<Unsigned>);
+pub(crate) struct Receipt(Arc<NotifierState>);
 
 #[derive(Debug)]
-struct Unsigned {
-    /// `None` once it is signed.
-    sign: Mutex<Option<oneshot::Sender<HandedOver>>>,
+struct NotifierState {
+    /// `None` once completed.
+    sender: Mutex<Option<oneshot::Sender<HandedOver>>>,
     deadline: Deadline,
 }
 
 impl Receipt {
-    /// A receipt, and the receiver that waits for it.
+    /// Creates a notifier and its receiver.
     pub(crate) fn new() -> (Self, oneshot::Receiver<HandedOver>) {
         Self::until(Deadline::none())
     }
 
-    /// The same for a request that the transport must not take after `deadline`.
+    /// Creates a notifier for a request that must not be sent after `deadline`.
     pub(crate) fn until(deadline: Deadline) -> (Self, oneshot::Receiver<HandedOver>) {
-        let (sign, signed) = oneshot::channel();
-        let sign = Mutex::new(Some(sign));
-        (Self(Arc::new(Unsigned { sign, deadline })), signed)
+        let (sender, receiver) = oneshot::channel();
+        let sender = Mutex::new(Some(sender));
+        (Self(Arc::new(NotifierState { sender, deadline })), receiver)
     }
 
-    /// Whether it is too late for the transport to take the request.
+    /// Returns whether the request's deadline has passed.
     pub(crate) fn is_late(&self) -> bool {
         self.0.deadline.has_passed()
     }
 
-    /// Whether somebody waits for it.
+    /// Returns whether the receiver is still waiting.
     pub(crate) fn is_awaited(&self) -> bool {
-        let sign = self.0.sign.lock();
-        sign.as_ref().is_some_and(|sign| !sign.is_closed())
+        let sender = self.0.sender.lock();
+        sender.as_ref().is_some_and(|sender| !sender.is_closed())
     }
 
-    /// Reports the outcome, unless it was reported before. Returns whether it was not.
+    /// Reports `outcome`. Returns `false` if an outcome was already reported.
     pub(crate) fn sign(&self, outcome: HandedOver) -> bool {
-        let mut sign = self.0.sign.lock();
-        let Some(sign) = sign.take() else {
+        let mut sender = self.0.sender.lock();
+        let Some(sender) = sender.take() else {
             return false;
         };
-        // Nobody waits for a detached request.
-        let _ = sign.send(outcome);
+        // A detached request has no receiver.
+        let _ = sender.send(outcome);
         true
     }
 }
 
-/// How calls travel to the nodes of a manager.
+/// The protocol that carries a manager's calls to its nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Transport {
-    /// On one long-lived stream per node. Calls arrive at a node in the order in which they were started, and cost a
-    /// fraction of a gRPC call. The nodes must be served by this crate, or by Gorums (Go, 2026).
+    /// One long-lived stream per node. Calls arrive in the order in which they were started, and cost a fraction of a
+    /// gRPC call. The nodes must be served by this crate, or by Gorums for Go after v0.11.0.
     #[default]
     NodeStream,
-    /// Each as a gRPC call of its own, so that a node can be any gRPC server. Calls arrive in any order.
+    /// A separate gRPC call per request, so a node can be any gRPC server. Calls may arrive in any order.
     Grpc,
 }

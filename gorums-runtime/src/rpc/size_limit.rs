@@ -1,42 +1,41 @@
-//! The largest size of a message.
+//! Message size limits.
 
 use std::fmt;
 
 use tonic::Status;
 
-/// The bytes that a message on a node stream may have beside its request or reply: the method's name, and metadata.
-const ENVELOPE: usize = 64 * 1024;
+/// The allowance for the method name and metadata of a message on a node stream.
+const MAX_ENVELOPE_BYTES: usize = 64 * 1024;
 
-/// What tonic says of a message that is too large, before its size and the limit.
-const TONIC: [&str; 3] = [
+/// The text of tonic 0.14's error for an oversized message, split around the size and the limit.
+const TONIC_SIZE_ERROR: [&str; 3] = [
     "Error, decoded message length too large: found ",
     " bytes, the limit is: ",
     " bytes",
 ];
 
-/// What tonic says of a compressed message that is too large, before and after the limit.
-const TONIC_COMPRESSED: [&str; 2] = [
+/// The text of tonic 0.14's error for an oversized compressed message, split around the limit.
+const TONIC_DECOMPRESSION_ERROR: [&str; 2] = [
     "Error decompressing: size limit, of ",
     " bytes, exceeded while decompressing message",
 ];
 
-/// The largest size of the messages that one side sends or accepts: 4 MiB, as everywhere in gRPC, unless an option of
-/// that side sets another.
+/// The maximum size of the messages that a client or server sends and accepts. The default is gRPC's 4 MiB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MessageSize {
-    /// Bytes of the message itself, uncompressed and without metadata.
-    most: usize,
+    /// The limit on the uncompressed payload, without metadata.
+    max_bytes: usize,
     side: Side,
 }
 
-/// Whose limit it is.
+/// The side that enforces a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Side {
     Client,
     Server,
 }
 
-/// That of a server.
+/// The default limit of a server.
 impl Default for MessageSize {
     fn default() -> Self {
         Self::new(Self::DEFAULT, Side::Server)
@@ -55,73 +54,74 @@ impl fmt::Display for Side {
 impl MessageSize {
     pub(crate) const DEFAULT: usize = 4 * 1024 * 1024;
 
-    /// Limits messages to `bytes`. gRPC has no messages of more than 4 GiB.
+    /// Creates a limit of `bytes`, capped at gRPC's maximum of 4 GiB.
     pub(crate) fn new(bytes: usize, side: Side) -> Self {
-        let most = bytes.min(u32::MAX as usize);
-        Self { most, side }
+        let max_bytes = bytes.min(u32::MAX as usize);
+        Self { max_bytes, side }
     }
 
     pub(crate) fn most(self) -> usize {
-        self.most
+        self.max_bytes
     }
 
-    /// The largest size of a message on a node stream in bytes.
+    /// Returns the limit for a whole node stream message, including its envelope.
     pub(crate) fn most_on_stream(self) -> usize {
-        self.most.saturating_add(ENVELOPE)
+        self.max_bytes.saturating_add(MAX_ENVELOPE_BYTES)
     }
 
-    /// Checks the size of `what`, a request or a reply.
+    /// Checks the size of a message. `kind` is "request" or "reply".
     #[inline]
-    pub(crate) fn check(self, what: &str, bytes: usize) -> Result<(), Status> {
-        match bytes > self.most {
-            true => Err(self.exceeded(what, bytes)),
-            false => Ok(()),
+    pub(crate) fn check(self, kind: &str, bytes: usize) -> Result<(), Status> {
+        if bytes > self.max_bytes {
+            Err(self.exceeded(kind, bytes))
+        } else {
+            Ok(())
         }
     }
 
-    /// The status of a call whose request or reply, `what`, is too large.
+    /// Returns the error for an oversized message.
     #[cold]
-    pub(crate) fn exceeded(self, what: &str, bytes: usize) -> Status {
-        self.exceeded_by(what, &bytes)
+    pub(crate) fn exceeded(self, kind: &str, bytes: usize) -> Status {
+        self.exceeded_by(kind, &bytes)
     }
 
-    fn exceeded_by(self, what: &str, bytes: &dyn fmt::Display) -> Status {
-        let Self { most, side } = self;
+    fn exceeded_by(self, kind: &str, bytes: &dyn fmt::Display) -> Status {
+        let Self { max_bytes, side } = self;
         Status::out_of_range(format!(
-            "the {what} has {bytes} bytes, more than the {side}'s max_message_size of {most}; raise that option at the {side}"
+            "the {kind} has {bytes} bytes, more than the {side}'s max_message_size of {max_bytes}; raise that option at the {side}"
         ))
     }
 
-    /// Says of a `status` by which tonic enforced this limit on `what` whose limit it is.
+    /// If `status` is tonic's error for this limit, replaces it with one that names the option and the side.
     ///
-    /// A status of the other side cannot be taken for one: no request of more than `most` bytes is sent to it, so that
-    /// it does not exceed the same limit there.
-    pub(crate) fn name(self, status: Status, what: &str) -> Status {
+    /// The peer's error cannot be mistaken for ours: we never send more than our limit, so we cannot exceed an equal
+    /// limit at the peer.
+    pub(crate) fn name(self, status: Status, kind: &str) -> Status {
         let message = status.message();
-        match found(message) {
-            Some((bytes, most)) if most == self.most => self.exceeded(what, bytes),
-            // Its size is not known.
-            _ if found_compressed(message) == Some(self.most) => {
-                self.exceeded_by(what, &"too many")
+        match parse_size_error(message) {
+            Some((bytes, limit)) if limit == self.max_bytes => self.exceeded(kind, bytes),
+            // The decompressed size is unknown.
+            _ if parse_decompression_error(message) == Some(self.max_bytes) => {
+                self.exceeded_by(kind, &"too many")
             }
             _ => status,
         }
     }
 }
 
-/// The size and the limit in a message of tonic.
-fn found(message: &str) -> Option<(usize, usize)> {
-    let [before, between, after] = TONIC;
+/// Extracts the size and the limit from tonic's error text.
+fn parse_size_error(message: &str) -> Option<(usize, usize)> {
+    let [before, between, after] = TONIC_SIZE_ERROR;
     let sizes = message.strip_prefix(before)?.strip_suffix(after)?;
-    let (bytes, most) = sizes.split_once(between)?;
-    Some((bytes.parse().ok()?, most.parse().ok()?))
+    let (bytes, limit) = sizes.split_once(between)?;
+    Some((bytes.parse().ok()?, limit.parse().ok()?))
 }
 
-/// The limit in what tonic says of a compressed message.
-fn found_compressed(message: &str) -> Option<usize> {
-    let [before, after] = TONIC_COMPRESSED;
-    let most = message.strip_prefix(before)?.strip_suffix(after)?;
-    most.parse().ok()
+/// Extracts the limit from tonic's error text.
+fn parse_decompression_error(message: &str) -> Option<usize> {
+    let [before, after] = TONIC_DECOMPRESSION_ERROR;
+    let limit = message.strip_prefix(before)?.strip_suffix(after)?;
+    limit.parse().ok()
 }
 
 #[cfg(test)]
@@ -148,22 +148,22 @@ mod tests {
     }
 
     #[test]
-    fn what_tonic_says_of_the_same_limit_is_replaced() {
+    fn tonic_error_for_our_limit_is_replaced() {
         let limit = MessageSize::new(4, Side::Server);
-        let of_tonic = |most| {
+        let tonic_error = |most| {
             let text = format!(
                 "Error, decoded message length too large: found 5 bytes, the limit is: {most} bytes"
             );
             Status::out_of_range(text)
         };
-        let named = limit.name(of_tonic(4), "request");
+        let named = limit.name(tonic_error(4), "request");
         assert_eq!(named.message(), limit.exceeded("request", 5).message());
-        let other = limit.name(of_tonic(3), "request");
-        assert_eq!(other.message(), of_tonic(3).message());
+        let other = limit.name(tonic_error(3), "request");
+        assert_eq!(other.message(), tonic_error(3).message());
     }
 
     #[test]
-    fn no_limit_exceeds_that_of_grpc() {
+    fn limit_is_capped_at_grpc_maximum() {
         assert_eq!(
             MessageSize::new(usize::MAX, Side::Client).most(),
             u32::MAX as usize

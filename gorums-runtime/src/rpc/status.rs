@@ -16,30 +16,29 @@ use crate::util::cut;
 /// The header that carries the details of a status.
 const DETAILS: HeaderName = HeaderName::from_static("grpc-status-details-bin");
 
-/// The message with which a tonic server cancels a call that takes longer than its own `timeout`.
+/// The message with which a tonic 0.14 server cancels a call that exceeds the server's `timeout`.
 const TIMEOUT_EXPIRED: &str = "Timeout expired";
 
-/// The status of a call that got no connection.
+/// Converts a connection error into an `Unavailable` status.
 pub(crate) fn unavailable(error: Box<dyn Error + Send + Sync>) -> Status {
     let cause = root_cause(&*error);
-    let is_short = cause.len() <= MAX_STATUS_MESSAGE_BYTES;
+    let fits = cause.len() <= MAX_STATUS_MESSAGE_BYTES;
     let mut status = Status::unavailable(cut(cause, MAX_STATUS_MESSAGE_BYTES));
-    if is_short {
+    if fits {
         status.set_source(Arc::from(error));
     }
     status
 }
 
-/// Returns why a call failed, from the headers or trailers of its response. `None` if it succeeded or they have no
-/// status.
+/// Returns the status in a response's headers or trailers, unless it is absent or OK.
 pub(crate) fn failure(headers: &HeaderMap) -> Option<Status> {
     of_headers(headers).filter(|status| status.code() != Code::Ok)
 }
 
-/// Returns how a call ended, from the headers or trailers of its response, if they say so.
+/// Returns the status in a response's headers or trailers, if any.
 pub(crate) fn of_headers(headers: &HeaderMap) -> Option<Status> {
     headers.get(Status::GRPC_STATUS)?;
-    if has_readable_details(headers) && unreadable_message(headers).is_none() {
+    if has_valid_details(headers) && repaired_message(headers).is_none() {
         return Status::from_header_map(headers).map(bounded);
     }
     let mut headers = headers.clone();
@@ -47,13 +46,13 @@ pub(crate) fn of_headers(headers: &HeaderMap) -> Option<Status> {
     Status::from_header_map(&headers).map(bounded)
 }
 
-/// Changes what tonic cannot read of the status in `headers`. It panics on details that are not base64, and loses the code
-/// of a status whose message is not UTF-8.
+/// Repairs a malformed status in `headers`. tonic 0.14 panics on details that are not base64, and loses the code if the
+/// message is not UTF-8.
 pub(crate) fn mend(headers: &mut HeaderMap) {
-    if !has_readable_details(headers) {
+    if !has_valid_details(headers) {
         headers.remove(DETAILS);
     }
-    if let Some(message) = unreadable_message(headers) {
+    if let Some(message) = repaired_message(headers) {
         let message = utf8_percent_encode(&message, NON_ALPHANUMERIC).to_string();
         // Cannot fail: it is ASCII.
         if let Ok(message) = HeaderValue::try_from(message) {
@@ -62,26 +61,25 @@ pub(crate) fn mend(headers: &mut HeaderMap) {
     }
 }
 
-/// Whether the details of a status are absent or readable.
-fn has_readable_details(headers: &HeaderMap) -> bool {
+/// Returns whether the status details are absent or valid base64.
+fn has_valid_details(headers: &HeaderMap) -> bool {
     let Some(details) = headers.get(DETAILS) else {
         return true;
     };
-    let alone = HeaderMap::from_iter([(DETAILS, details.clone())]);
-    let alone = MetadataMap::from_headers(alone);
-    let details = alone.get_bin(DETAILS.as_str());
+    let single = HeaderMap::from_iter([(DETAILS, details.clone())]);
+    let single = MetadataMap::from_headers(single);
+    let details = single.get_bin(DETAILS.as_str());
     details.is_some_and(|details| details.to_bytes().is_ok())
 }
 
-/// The message of a status if it is not UTF-8, with replacements for what is not.
-fn unreadable_message(headers: &HeaderMap) -> Option<String> {
+/// Returns a lossy conversion of the status message if it is not UTF-8.
+fn repaired_message(headers: &HeaderMap) -> Option<String> {
     let message = percent_decode(headers.get(Status::GRPC_MESSAGE)?.as_bytes());
     let is_readable = message.clone().decode_utf8().is_ok();
     (!is_readable).then(|| message.decode_utf8_lossy().into_owned())
 }
 
-/// Returns why an HTTP response with this status and these headers is none of gRPC, by [gRPC's table][table]. `None` if it
-/// is one.
+/// Maps a response that is not gRPC to a status, following [gRPC's table][table]. Returns `None` for a gRPC response.
 ///
 /// [table]: https://github.com/grpc/grpc/blob/master/doc/http-grpc-status-mapping.md
 pub(crate) fn of_http(status: StatusCode, headers: &HeaderMap) -> Option<Status> {
@@ -93,11 +91,11 @@ pub(crate) fn of_http(status: StatusCode, headers: &HeaderMap) -> Option<Status>
             let kind = headers
                 .get(CONTENT_TYPE)
                 .map_or(&b""[..], |it| it.as_bytes());
-            let what = match kind.starts_with(b"application/grpc") {
-                true => return None,
-                false => String::from_utf8_lossy(kind),
-            };
-            let text = format!("the node answered with {what:?} instead of gRPC");
+            if kind.starts_with(b"application/grpc") {
+                return None;
+            }
+            let kind = String::from_utf8_lossy(kind);
+            let text = format!("the node answered with {kind:?} instead of gRPC");
             return Some(Status::unknown(cut(text, MAX_STATUS_MESSAGE_BYTES)));
         }
         StatusCode::BAD_REQUEST => Code::Internal,
@@ -114,19 +112,18 @@ pub(crate) fn of_http(status: StatusCode, headers: &HeaderMap) -> Option<Status>
     Some(Status::new(code, text))
 }
 
-/// What became of a request that failed.
+/// The delivery state of a failed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// It was not sent, because its connection had just ended.
+    /// The request was not sent, because its connection had just closed.
     Unsent,
-    /// The node has not processed it: it was sent after the last request that the node still answers on the connection,
-    /// or refused on its own.
+    /// The node did not process the request, according to a GOAWAY or REFUSED_STREAM.
     Refused,
-    /// The node may have processed it.
+    /// The node may have processed the request.
     Unknown,
 }
 
-/// HTTP/2 has not taken a request, because its connection has ended.
+/// The error with which h2 rejects a new request on a closed connection.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct Unsent(#[source] pub(crate) h2::Error);
@@ -155,7 +152,7 @@ pub(crate) fn may_be_handled(status: &Status) -> bool {
         .is_some_and(|source| source.is::<NeverSent>())
 }
 
-/// Returns what became of the request that failed with `error` before the node answered.
+/// Returns the delivery state of a request that failed with `error` before any response.
 pub(crate) fn fate(error: &(dyn Error + 'static)) -> Fate {
     for cause in causes(error) {
         if cause.is::<Unsent>() {
@@ -164,9 +161,10 @@ pub(crate) fn fate(error: &(dyn Error + 'static)) -> Fate {
         if let Some(error) = cause.downcast_ref::<h2::Error>() {
             let is_refused = error.is_go_away()
                 || (error.is_reset() && error.reason() == Some(h2::Reason::REFUSED_STREAM));
-            return match error.is_remote() && is_refused {
-                true => Fate::Refused,
-                false => Fate::Unknown,
+            return if error.is_remote() && is_refused {
+                Fate::Refused
+            } else {
+                Fate::Unknown
             };
         }
         if let Some(error) = cause.downcast_ref::<hyper::Error>()
@@ -181,7 +179,7 @@ pub(crate) fn fate(error: &(dyn Error + 'static)) -> Fate {
 /// Normalises the status of a failed call:
 ///
 /// * `DeadlineExceeded` if its deadline or the timeout of a tonic server has passed;
-/// * `Unavailable` if the connection, or the call's stream on it, was lost, whatever the transport called that;
+/// * `Unavailable` if the connection was lost or the stream was reset, regardless of the transport's code;
 /// * otherwise, the status that the server sent.
 pub(crate) fn normalise(status: Status, deadline: Deadline) -> Status {
     if let Some(NeverSent(cause)) = status.source().and_then(|source| source.downcast_ref()) {
@@ -192,19 +190,20 @@ pub(crate) fn normalise(status: Status, deadline: Deadline) -> Status {
         return Deadline::exceeded();
     }
     if status.code() == Code::Cancelled && status.message() == TIMEOUT_EXPIRED {
-        return Status::deadline_exceeded("the handler takes longer than the server's timeout");
+        return Status::deadline_exceeded("the handler exceeded the server's timeout");
     }
     match status.source() {
         Some(_) if could_not_connect(&status) => unavailable(Box::new(status)),
         Some(source) if is_of_transport(source) => {
-            let what = match resets_stream(source) {
-                true => "the call's stream was reset",
-                false => "connection lost",
+            let what = if resets_stream(source) {
+                "the call's stream was reset"
+            } else {
+                "connection lost"
             };
             let text = format!("{what}: {}", root_cause(source));
-            let is_short = text.len() <= MAX_STATUS_MESSAGE_BYTES;
+            let fits = text.len() <= MAX_STATUS_MESSAGE_BYTES;
             let mut lost = Status::unavailable(cut(text, MAX_STATUS_MESSAGE_BYTES));
-            if is_short {
+            if fits {
                 lost.set_source(Arc::new(status));
             }
             lost
@@ -213,14 +212,14 @@ pub(crate) fn normalise(status: Status, deadline: Deadline) -> Status {
     }
 }
 
-/// Whether the call failed because no connection could be made for it.
+/// Returns whether the call failed because no connection could be established.
 pub(crate) fn could_not_connect(status: &Status) -> bool {
     find_cause::<ConnectError>(status).is_some()
 }
 
-/// Whether the call's connection, or its stream on it, failed. Otherwise a server sent the status.
+/// Returns whether `source` is a failure of the connection or of the HTTP/2 stream.
 ///
-/// A status that a server sent has no source. One that was made at this side has the error that it was made from.
+/// Only a locally created status has a source; a status from the server has none.
 pub(crate) fn is_of_transport(source: &(dyn Error + 'static)) -> bool {
     causes(source).any(|cause| {
         cause.is::<h2::Error>()
@@ -231,7 +230,7 @@ pub(crate) fn is_of_transport(source: &(dyn Error + 'static)) -> bool {
     })
 }
 
-/// Whether HTTP/2 reset only this call's stream.
+/// Returns whether the error is a stream reset, which leaves the connection intact.
 fn resets_stream(source: &(dyn Error + 'static)) -> bool {
     let mut errors = causes(source).filter_map(|cause| cause.downcast_ref::<h2::Error>());
     errors.any(h2::Error::is_reset)
@@ -254,69 +253,72 @@ fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn
     std::iter::successors(Some(error), |&error| error.source())
 }
 
-/// How many bytes of a status's message are kept.
+/// The length to which a status message is truncated.
 pub(crate) const MAX_STATUS_MESSAGE_BYTES: usize = 4 * 1024;
 
-/// How many bytes the details of a status may have, and likewise its metadata: as many as all headers of a plain gRPC
+/// The limit on a status's details, and separately on its metadata. It equals the header limit of a plain gRPC
 /// response.
 pub(crate) const MAX_STATUS_DETAILS_BYTES: usize = 16 * 1024;
 
-/// What HTTP/2 adds to the size of a header's name and value.
-const ENTRY: usize = 32;
+/// The overhead per header that HTTP/2 counts towards the size of a header list.
+const HEADER_OVERHEAD_BYTES: usize = 32;
 
-/// How many bytes of headers a status may take when it is sent. gRPC suggests 8 KiB for all headers of a response; a client
-/// that gets more than it accepts resets the call, or ends the connection. The others need the rest.
-const SENT: usize = 7 * 1024;
+/// The limit on the headers of an outgoing status. gRPC suggests 8 KiB for all response headers, and a client that
+/// receives too much resets the stream or closes the connection.
+const MAX_SENT_STATUS_BYTES: usize = 7 * 1024;
 
-/// Cuts the message of a status, and drops its details or metadata if they are too long. Nodes choose all of these, and
-/// the client keeps them: as a node's last error, in the errors of calls, and in events.
+/// Truncates a received status's message, and drops oversized details or metadata. The peer controls all three, and the
+/// client retains them in errors and events.
 ///
-/// A status that is changed loses its source, which may be as large.
+/// A truncated status loses its source, which may be equally large.
 pub(crate) fn bounded(mut status: Status) -> Status {
     // A status prints its metadata, except for sensitive values.
     for value in status.metadata_mut().as_mut().values_mut() {
         value.set_sensitive(true);
     }
-    let is_short = status.message().len() <= MAX_STATUS_MESSAGE_BYTES
+    let fits = status.message().len() <= MAX_STATUS_MESSAGE_BYTES
         && status.details().len() <= MAX_STATUS_DETAILS_BYTES
         && metadata_size(&status) <= MAX_STATUS_DETAILS_BYTES;
-    match is_short {
-        true => status,
-        false => cut_to(&status, MAX_STATUS_MESSAGE_BYTES, MAX_STATUS_DETAILS_BYTES),
+    if fits {
+        status
+    } else {
+        truncate_to(&status, MAX_STATUS_MESSAGE_BYTES, MAX_STATUS_DETAILS_BYTES)
     }
 }
 
-/// Likewise cuts a status that is about to be sent, so that all clients take it.
+/// Truncates an outgoing status so that every client accepts it.
 pub(crate) fn sendable(status: Status) -> Status {
     shortened(&status).unwrap_or(status)
 }
 
-/// What is sent in place of a status. `None` if the status itself is.
+/// Returns a truncated copy of `status` if it is too large to send.
 pub(crate) fn shortened(status: &Status) -> Option<Status> {
-    // Percent-encoding takes three times the bytes at most, and base64 takes less.
-    if 3 * size(status) + 3 * ENTRY <= SENT || encoded_len(status) <= SENT {
+    // Percent-encoding at most triples the size, and base64 adds less.
+    if 3 * size(status) + 3 * HEADER_OVERHEAD_BYTES <= MAX_SENT_STATUS_BYTES
+        || encoded_len(status) <= MAX_SENT_STATUS_BYTES
+    {
         return None;
     }
-    let mut most = MAX_STATUS_MESSAGE_BYTES;
+    let mut max_bytes = MAX_STATUS_MESSAGE_BYTES;
     loop {
-        let shorter = cut_to(status, most, most);
-        if encoded_len(&shorter) <= SENT {
+        let shorter = truncate_to(status, max_bytes, max_bytes);
+        if encoded_len(&shorter) <= MAX_SENT_STATUS_BYTES {
             return Some(shorter);
         }
-        most /= 2;
+        max_bytes /= 2;
     }
 }
 
-/// The size of the headers that say the status.
+/// Returns the size of `status` when encoded as headers.
 fn encoded_len(status: &Status) -> usize {
     let mut headers = HeaderMap::new();
-    // Fails only at metadata that no header can carry, which is not sent.
+    // Fails only on metadata that is invalid as a header, which is not sent either.
     let _ = status.add_header(&mut headers);
     headers_size(&headers)
 }
 
-/// Cuts the message to `message` bytes, and drops details or metadata of more than `rest` bytes.
-fn cut_to(status: &Status, message: usize, rest: usize) -> Status {
+/// Truncates the message to `message` bytes, and drops details or metadata larger than `rest` bytes.
+fn truncate_to(status: &Status, message: usize, rest: usize) -> Status {
     let (details, metadata) = (status.details().len(), metadata_size(status));
     let mut text = status.message().to_string();
     if details > rest {
@@ -325,13 +327,15 @@ fn cut_to(status: &Status, message: usize, rest: usize) -> Status {
     if metadata > rest {
         text += &format!(" [{metadata} bytes of metadata dropped]");
     }
-    let kept_details = match details <= rest {
-        true => Bytes::copy_from_slice(status.details()),
-        false => Bytes::new(),
+    let kept_details = if details <= rest {
+        Bytes::copy_from_slice(status.details())
+    } else {
+        Bytes::new()
     };
-    let kept_metadata = match metadata <= rest {
-        true => status.metadata().clone(),
-        false => MetadataMap::new(),
+    let kept_metadata = if metadata <= rest {
+        status.metadata().clone()
+    } else {
+        MetadataMap::new()
     };
     Status::with_details_and_metadata(
         status.code(),
@@ -341,22 +345,27 @@ fn cut_to(status: &Status, message: usize, rest: usize) -> Status {
     )
 }
 
-/// Checks that the headers of a request to `path` are not larger than `most`. Servers refuse larger ones, or end the
-/// connection.
-pub(crate) fn check_headers(path: &str, headers: &HeaderMap, most: usize) -> Result<(), Status> {
-    /// What the connection adds. The values that depend on the node are left out: if the request is too large by these, the
-    /// server says so.
-    const ADDED: usize = 5 * ENTRY + ":methodPOST:schemehttp:path:authorityuser-agent".len();
-    let size = ADDED + path.len() + headers_size(headers);
-    match size > most {
-        true => Err(Status::resource_exhausted(format!(
-            "the request has too much metadata: its headers have {size} bytes, more than the client's max_header_size of {most}; send less, or raise that option if the servers accept more"
-        ))),
-        false => Ok(()),
+/// Checks a request's headers against `max_bytes`. Servers reject oversized headers or close the connection.
+pub(crate) fn check_headers(
+    path: &str,
+    headers: &HeaderMap,
+    max_bytes: usize,
+) -> Result<(), Status> {
+    /// The headers that the channel adds, without node-specific values. If those exceed the limit, the server reports
+    /// it.
+    const IMPLICIT_HEADER_BYTES: usize =
+        5 * HEADER_OVERHEAD_BYTES + ":methodPOST:schemehttp:path:authorityuser-agent".len();
+    let size = IMPLICIT_HEADER_BYTES + path.len() + headers_size(headers);
+    if size > max_bytes {
+        Err(Status::resource_exhausted(format!(
+            "the request has too much metadata: its headers have {size} bytes, more than the client's max_header_size of {max_bytes}; send less, or raise that option if the servers accept more"
+        )))
+    } else {
+        Ok(())
     }
 }
 
-/// The bytes that a status keeps in memory, without its source.
+/// Returns the heap size of a status, without its source.
 pub(crate) fn size(status: &Status) -> usize {
     status.message().len() + status.details().len() + metadata_size(status)
 }
@@ -368,7 +377,7 @@ fn metadata_size(status: &Status) -> usize {
 fn headers_size(headers: &HeaderMap) -> usize {
     let entries = headers.iter();
     entries
-        .map(|(name, value)| name.as_str().len() + value.len() + ENTRY)
+        .map(|(name, value)| name.as_str().len() + value.len() + HEADER_OVERHEAD_BYTES)
         .sum()
 }
 
@@ -379,7 +388,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn details_that_are_not_base64_are_left_out_of_a_status() {
+    fn invalid_base64_details_are_dropped() {
         let mut headers = HeaderMap::new();
         headers.insert(Status::GRPC_STATUS, HeaderValue::from_static("5"));
         headers.insert(DETAILS, HeaderValue::from_static("%%%"));
@@ -389,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_whose_message_is_not_utf8_keeps_its_code_and_what_can_be_read() {
+    fn non_utf8_message_keeps_code_and_valid_text() {
         for message in [&b"gone%FF!"[..], b"gone\xff!"] {
             let mut headers = HeaderMap::new();
             headers.insert(Status::GRPC_STATUS, HeaderValue::from_static("5"));
@@ -402,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_of_http2_are_unavailable_whatever_their_reason() {
+    fn every_http2_error_maps_to_unavailable() {
         for reason in [
             h2::Reason::NO_ERROR,
             h2::Reason::CANCEL,
@@ -418,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_text_of_an_error_is_cut_and_its_source_dropped() {
+    fn long_error_is_truncated_and_loses_source() {
         let error = std::io::Error::other("x".repeat(1 << 20));
         let status = normalise(Status::from_error(Box::new(error)), Deadline::none());
         assert_eq!(status.code(), Code::Unavailable);
@@ -427,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn what_tonic_says_of_its_own_timeout_is_what_is_known_of_it() {
+    fn tonic_server_timeout_maps_to_deadline_exceeded() {
         assert_eq!(TimeoutExpired(()).to_string(), TIMEOUT_EXPIRED);
         let normal = |text| normalise(Status::cancelled(text), Deadline::none()).code();
         assert_eq!(normal(TIMEOUT_EXPIRED), Code::DeadlineExceeded);
@@ -435,7 +444,7 @@ mod tests {
     }
 
     #[test]
-    fn a_call_that_ended_well_or_has_not_ended_did_not_fail() {
+    fn ok_or_missing_status_is_not_a_failure() {
         let mut headers = HeaderMap::new();
         assert!(failure(&headers).is_none());
         headers.insert(Status::GRPC_STATUS, HeaderValue::from_static("0"));
@@ -443,7 +452,7 @@ mod tests {
     }
 
     #[test]
-    fn a_status_within_the_bounds_stays_as_it_is() {
+    fn status_within_limits_is_unchanged() {
         let details = Bytes::from(vec![7; MAX_STATUS_DETAILS_BYTES]);
         let status =
             Status::with_details(Code::Aborted, "x".repeat(MAX_STATUS_MESSAGE_BYTES), details);
@@ -453,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_status_beyond_the_bounds_the_code_and_what_fits_is_kept() {
+    fn oversized_status_is_truncated_and_keeps_code() {
         let details = Bytes::from(vec![7; MAX_STATUS_DETAILS_BYTES + 1]);
         let mut status = Status::with_details(Code::Aborted, "x".repeat(1 << 20), details);
         let key = "key".parse::<tonic::metadata::MetadataKey<_>>();
@@ -471,18 +480,25 @@ mod tests {
     }
 
     #[test]
-    fn a_status_is_sent_as_it_is_if_its_headers_are_short() {
-        for text in ["x".repeat(SENT - 200), "é".repeat(SENT / 6 - 50)] {
+    fn small_status_is_sent_unchanged() {
+        for text in [
+            "x".repeat(MAX_SENT_STATUS_BYTES - 200),
+            "é".repeat(MAX_SENT_STATUS_BYTES / 6 - 50),
+        ] {
             assert!(shortened(&Status::aborted(text)).is_none());
         }
     }
 
     #[test]
-    fn a_status_is_cut_by_the_size_of_its_headers() {
-        for text in ["x".repeat(SENT), "é".repeat(SENT / 6), "%".repeat(1 << 20)] {
+    fn outgoing_status_is_truncated_by_encoded_size() {
+        for text in [
+            "x".repeat(MAX_SENT_STATUS_BYTES),
+            "é".repeat(MAX_SENT_STATUS_BYTES / 6),
+            "%".repeat(1 << 20),
+        ] {
             let details = Bytes::from(vec![7; 2000]);
             let sent = sendable(Status::with_details(Code::Aborted, text, details));
-            assert!(encoded_len(&sent) <= SENT);
+            assert!(encoded_len(&sent) <= MAX_SENT_STATUS_BYTES);
             assert_eq!(sent.code(), Code::Aborted);
             assert!(sent.message().contains(" bytes cut] "), "{sent}");
         }

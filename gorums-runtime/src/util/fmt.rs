@@ -1,6 +1,6 @@
 //! Helpers for `Debug` output and for truncating text from peers.
 
-/// Prints errors by `{:?}` as by `{}`: a `main` that returns one prints it so, and the text says what to do.
+/// Implements `Debug` as `Display`, so that an error returned from `main` prints its message and remedy.
 macro_rules! debug_is_text {
     ($($error:ty),*) => {
         $(
@@ -14,41 +14,40 @@ macro_rules! debug_is_text {
 }
 pub(crate) use debug_is_text;
 
-/// How many bytes of a decode error's text are kept.
+/// The length to which a decode error's text is truncated.
 pub(crate) const DECODE_ERROR: usize = 512;
 
-/// The share of the beginning in what is kept of a text. The rest is its end, because errors often name their cause
-/// last.
-const BEGINNING: f64 = 0.75;
+/// The fraction of a truncated text that comes from its start. The end is kept too, because errors often name their
+/// cause last.
+const HEAD_FRACTION: f64 = 0.75;
 
-/// Returns the bounded text of a decode error, which names a field per level of nesting that the peer chose.
+/// Returns the truncated text of a decode error. The full text grows with the nesting depth, which the peer controls.
 pub(crate) fn decode_error(error: &prost::DecodeError) -> String {
     cut(error.to_string(), DECODE_ERROR)
 }
 
-/// Shortens a text to at most `most` bytes: to its beginning and its end, with a mark between them that says how many
-/// bytes are missing. The mark itself is never shortened.
-pub(crate) fn cut(text: String, most: usize) -> String {
-    if text.len() <= most {
+/// Truncates `text` to `max_bytes` by replacing its middle with a marker that counts the removed bytes. The marker
+/// itself is never truncated.
+pub(crate) fn cut(text: String, max_bytes: usize) -> String {
+    if text.len() <= max_bytes {
         return text;
     }
-    // The mark is longest if all of the text is missing.
-    let kept = most.saturating_sub(mark(text.len()).len());
+    // Reserve space for the longest possible marker.
+    let kept = max_bytes.saturating_sub(marker(text.len()).len());
     let is_boundary = |at: &usize| text.is_char_boundary(*at);
-    let most_of_beginning = (kept as f64 * BEGINNING) as usize;
-    let beginning = (0..=most_of_beginning).rfind(is_boundary).unwrap_or(0);
-    let rest = text.len() - (kept - beginning);
+    let max_head = (kept as f64 * HEAD_FRACTION) as usize;
+    let head = (0..=max_head).rfind(is_boundary).unwrap_or(0);
+    let rest = text.len() - (kept - head);
     let end = (rest..text.len()).find(is_boundary).unwrap_or(text.len());
-    let (first, last) = (&text[..beginning], &text[end..]);
-    format!("{first}{}{last}", mark(end - beginning))
+    let (first, last) = (&text[..head], &text[end..]);
+    format!("{first}{}{last}", marker(end - head))
 }
 
-fn mark(bytes: usize) -> String {
+fn marker(bytes: usize) -> String {
     format!(" [{bytes} bytes cut] ")
 }
 
-/// Implements `Debug` for a type that shows some of its fields, or something about them: `{ name: value }`, or `(value)` without
-/// names.
+/// Implements `Debug` from a list of expressions: `{ name: value }` for a struct, or `(value)` for a tuple.
 macro_rules! debug_fields {
     ($([$($parameter:tt)*])? $name:ident$(<$($argument:tt),+>)?, |$it:pat_param| $fields:tt) => {
         impl$(<$($parameter)*>)? std::fmt::Debug for $name$(<$($argument),+>)? {
@@ -80,13 +79,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_within_the_bound_stays_as_it_is() {
+    fn short_text_is_unchanged() {
         assert_eq!(cut("ä".repeat(50), 100), "ä".repeat(50));
         assert_eq!(cut(String::new(), 0), "");
     }
 
     #[test]
-    fn a_longer_text_keeps_its_beginning_and_its_end_and_says_what_is_cut() {
+    fn truncation_keeps_start_and_end() {
         let text = format!("begin {} end", "x".repeat(1000));
         let short = cut(text, 60);
         assert!(short.len() <= 60, "{short}");
@@ -96,11 +95,11 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_cut_between_characters() {
-        for most in 20..60 {
-            let short = cut("€".repeat(1000), most);
-            assert!(short.len() <= most.max(mark(3000).len()), "{short}");
-            assert_eq!(cut(short.clone(), most.max(short.len())), short);
+    fn truncation_respects_char_boundaries() {
+        for max_bytes in 20..60 {
+            let short = cut("€".repeat(1000), max_bytes);
+            assert!(short.len() <= max_bytes.max(marker(3000).len()), "{short}");
+            assert_eq!(cut(short.clone(), max_bytes.max(short.len())), short);
         }
     }
 }

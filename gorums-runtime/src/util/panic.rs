@@ -1,4 +1,4 @@
-//! Catches panics of the user's code.
+//! Catches panics in user code.
 
 use std::any::Any;
 use std::fmt;
@@ -8,37 +8,38 @@ use futures::FutureExt;
 
 use super::fmt::cut;
 
-/// How many bytes of a panic's message are kept.
-const MESSAGE: usize = 4 * 1024;
+const MAX_PANIC_MESSAGE_BYTES: usize = 4 * 1024;
 
-/// The message of a panic in the user's code.
+/// The message of a panic in user code.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Panicked(pub(crate) String);
 
-/// Runs a function of the user. A panic in it must fail its call only.
+/// Runs user code and catches its panic, so that only the current call fails.
 #[inline]
 pub(crate) fn guard<T>(function: impl FnOnce() -> T) -> Result<T, Panicked> {
-    // Whatever the function was changing is dropped with the call, so nobody sees it half changed.
+    // Unwind safety: any state that the function was changing is dropped with the call.
     catch_unwind(AssertUnwindSafe(function)).map_err(|payload| Panicked::with(&*payload))
 }
 
-/// Like [`guard`], for a future that runs the user's code.
+/// Awaits a future that runs user code, and catches its panic.
 pub(crate) async fn guarded<T>(future: impl Future<Output = T>) -> Result<T, Panicked> {
     let outcome = AssertUnwindSafe(future).catch_unwind().await;
     outcome.map_err(|payload| Panicked::with(&*payload))
 }
 
 impl Panicked {
-    /// Reads the message of a caught panic.
+    /// Extracts the message from a panic payload.
     pub(crate) fn with(payload: &(dyn Any + Send)) -> Self {
         let message = payload
             .downcast_ref::<&str>()
             .map(ToString::to_string)
             .or_else(|| payload.downcast_ref::<String>().cloned());
-        message.map_or_else(Self::without_message, |message| Self(cut(message, MESSAGE)))
+        message.map_or_else(Self::without_message, |message| {
+            Self(cut(message, MAX_PANIC_MESSAGE_BYTES))
+        })
     }
 
-    /// A panic whose payload is not text.
+    /// Returns the placeholder for a payload that is not a string.
     pub(crate) fn without_message() -> Self {
         Self("no message".to_string())
     }
@@ -46,6 +47,6 @@ impl Panicked {
 
 impl fmt::Display for Panicked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a function of the caller panicked: {}", self.0)
+        write!(f, "a user-supplied function panicked: {}", self.0)
     }
 }

@@ -1,4 +1,4 @@
-//! Futures that are polled often and seldom ready.
+//! A future adapter that skips polls until the inner future is woken.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -8,19 +8,19 @@ use std::task::{Context, Poll, Wake, Waker};
 use pin_project_lite::pin_project;
 
 pin_project! {
-    /// A future that a busy task polls whenever it runs, such as that of its end. It is polled itself only at first, and after it has
-    /// woken the task.
+    /// A future that polls its inner future once, and then only after a wake-up. This makes a rarely ready future, such
+    /// as a shutdown signal, cheap to check in a busy task.
     #[derive(Debug)]
     pub(crate) struct Seldom<F> {
         #[pin]
         future: F,
-        called: Option<Arc<Called>>,
+        woken: Option<Arc<WakeFlag>>,
     }
 }
 
-/// Whether the future has woken its task.
+/// A waker that records the wake-up and forwards it to the task.
 #[derive(Debug)]
-struct Called {
+struct WakeFlag {
     is_set: AtomicBool,
     task: Waker,
 }
@@ -29,7 +29,7 @@ impl<F> Seldom<F> {
     pub(crate) fn new(future: F) -> Self {
         Self {
             future,
-            called: None,
+            woken: None,
         }
     }
 }
@@ -40,22 +40,22 @@ impl<F: Future> Future for Seldom<F> {
     #[inline]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
         let this = self.project();
-        let called = this.called.as_ref();
-        let called = called.filter(|called| called.task.will_wake(cx.waker()));
-        if called.is_some_and(|called| !called.is_set.load(Ordering::Acquire)) {
+        let woken = this.woken.as_ref();
+        let woken = woken.filter(|woken| woken.task.will_wake(cx.waker()));
+        if woken.is_some_and(|woken| !woken.is_set.load(Ordering::Acquire)) {
             return Poll::Pending;
         }
-        let called = Arc::new(Called {
+        let woken = Arc::new(WakeFlag {
             is_set: AtomicBool::new(false),
             task: cx.waker().clone(),
         });
-        let waker = Waker::from(Arc::clone(&called));
-        *this.called = Some(called);
+        let waker = Waker::from(Arc::clone(&woken));
+        *this.woken = Some(woken);
         this.future.poll(&mut Context::from_waker(&waker))
     }
 }
 
-impl Wake for Called {
+impl Wake for WakeFlag {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }
@@ -77,18 +77,18 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_future_is_polled_at_first_and_once_it_has_woken_its_task() {
+    async fn inner_future_is_polled_once_per_wake() {
         let (ready, polled) = (Notify::new(), Cell::new(0));
         let mut notified = pin!(ready.notified());
-        let mut seldom = pin!(Seldom::new(poll_fn(|cx| {
+        let mut future = pin!(Seldom::new(poll_fn(|cx| {
             polled.set(polled.get() + 1);
             notified.as_mut().poll(cx)
         })));
         for _ in 0..3 {
-            assert!(futures::poll!(&mut seldom).is_pending());
+            assert!(futures::poll!(&mut future).is_pending());
         }
         ready.notify_waiters();
-        seldom.await;
+        future.await;
         assert_eq!(polled.get(), 2);
     }
 }

@@ -1,9 +1,9 @@
-//! Locks that outlive a panic.
+//! Locks that ignore poisoning.
 
 use std::sync::{MutexGuard, PoisonError, RwLockReadGuard, RwLockWriteGuard};
 
-/// The standard library's mutex, whose value can be used after a thread has panicked with the lock: no code of the user's runs
-/// while one is held, and none leaves its value half changed.
+/// A [`std::sync::Mutex`] that ignores poisoning. Critical sections must not leave the value inconsistent if they
+/// panic.
 #[derive(Debug, Default)]
 pub(crate) struct Mutex<T>(std::sync::Mutex<T>);
 
@@ -27,7 +27,7 @@ impl<T> Mutex<T> {
     }
 }
 
-/// The same for the standard library's lock with several readers.
+/// A [`std::sync::RwLock`] that ignores poisoning.
 #[derive(Debug, Default)]
 pub(crate) struct RwLock<T>(std::sync::RwLock<T>);
 

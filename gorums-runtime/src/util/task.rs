@@ -17,23 +17,23 @@ use tokio_util::sync::CancellationToken;
 
 use super::poll_on_wake::Seldom;
 
-/// Spawns the tasks of one manager, or of one of its nodes: connections, and calls that nobody awaits.
+/// The background tasks of a manager or a node: connections and detached calls.
 #[derive(Clone, Debug)]
 pub(crate) struct Tasks {
     runtime: Handle,
     closed: CancellationToken,
-    close: Arc<Close>,
+    close: Arc<CloseFlag>,
 }
 
-/// Whether tasks have to end, readable without a lock.
+/// A lock-free copy of a task group's cancellation state.
 #[derive(Debug, Default)]
-struct Close {
+struct CloseFlag {
     is_set: AtomicBool,
-    /// The flag of the parent, whose end also ends these tasks.
-    parent: Option<Arc<Close>>,
+    /// Closing the parent group also closes this one.
+    parent: Option<Arc<CloseFlag>>,
 }
 
-impl Close {
+impl CloseFlag {
     fn is_set(&self) -> bool {
         self.is_set.load(Ordering::Acquire)
             || self.parent.as_ref().is_some_and(|parent| parent.is_set())
@@ -41,7 +41,7 @@ impl Close {
 }
 
 impl Tasks {
-    /// Creates a spawner on the current tokio runtime.
+    /// Creates a task group on the current tokio runtime.
     pub(crate) fn new() -> Self {
         Self {
             runtime: Handle::current(),
@@ -50,24 +50,24 @@ impl Tasks {
         }
     }
 
-    /// Creates a spawner whose tasks end when those of this one do, or before.
+    /// Creates a group that closes with this one, and can also be closed on its own.
     pub(crate) fn child(&self) -> Self {
         Self {
             runtime: self.runtime.clone(),
             closed: self.closed.child_token(),
-            close: Arc::new(Close {
+            close: Arc::new(CloseFlag {
                 is_set: AtomicBool::new(false),
                 parent: Some(Arc::clone(&self.close)),
             }),
         }
     }
 
-    /// Runs `task` until it completes or the tasks are closed.
+    /// Runs `task` until it completes or the group is closed.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
         self.spawn_boxed(task.boxed())
     }
 
-    /// Tokio's part of a task is compiled again for each type of future, so there is one.
+    /// Spawns a boxed future, so that tokio's task code is instantiated only once.
     fn spawn_boxed(&self, mut task: BoxFuture<'static, ()>) -> AbortHandle {
         let closed = self.closed.clone();
         let until_closed = async move {
@@ -84,8 +84,8 @@ impl Tasks {
     /// Like [`spawn`](Self::spawn), but polls `task` once before it returns.
     pub(crate) fn start(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
         let mut task = task.boxed();
-        // If the runtime made the first poll, a task that is started later could overtake this one. A closed runtime's
-        // timers would panic.
+        // Polling here keeps tasks in start order. Skip it if the group is closed, because timers panic after their
+        // runtime has shut down.
         let ended = !self.is_closed() && {
             let _runtime = self.runtime.enter();
             task.as_mut().now_or_never().is_some()
@@ -93,18 +93,18 @@ impl Tasks {
         self.spawn_boxed(if ended { ready(()).boxed() } else { task })
     }
 
-    /// The runtime that the manager was created on.
+    /// Returns the runtime on which the group was created.
     pub(crate) fn runtime(&self) -> &Handle {
         &self.runtime
     }
 
-    /// Ends all tasks, including those that are spawned later.
+    /// Cancels all tasks, including those spawned later.
     pub(crate) fn close(&self) {
         self.close.is_set.store(true, Ordering::Release);
         self.closed.cancel();
     }
 
-    /// Ends all tasks after `grace`. If their runtime ends before, so do they.
+    /// Closes the group after `grace`.
     pub(crate) fn close_after(&self, grace: Duration) {
         if self.is_closed() {
             return;
@@ -118,12 +118,12 @@ impl Tasks {
         });
     }
 
-    /// Whether all tasks have to end: the manager is closed, or the node was removed.
+    /// Returns whether the group is closed, because the manager was closed or the node was removed.
     pub(crate) fn is_closed(&self) -> bool {
         self.close.is_set()
     }
 
-    /// Cancelled when all tasks have to end: the manager closes, or the node is removed.
+    /// Returns a token that is cancelled when the group closes.
     pub(crate) fn closed(&self) -> &CancellationToken {
         &self.closed
     }
@@ -143,37 +143,37 @@ impl Drop for AbortOnDrop {
     }
 }
 
-/// How long a node's background work goes on once nobody holds a handle to the node.
-const GRACE: Duration = Duration::from_secs(2);
+/// The time for which a node's background tasks continue after its last handle is dropped.
+const DROP_GRACE_PERIOD: Duration = Duration::from_secs(2);
 
-/// Keeps the background work of one node alive. The work ends some time after the last clone is dropped, so it must not
-/// hold a clone itself.
+/// A guard that keeps a node's background tasks alive. They are cancelled a grace period after the last clone is
+/// dropped, so they must not hold a clone themselves.
 #[derive(Clone, Debug)]
-pub(crate) struct Keep(#[expect(dead_code, reason = "it is held to be dropped")] Arc<Kept>);
+pub(crate) struct Keep(#[expect(dead_code, reason = "it is held to be dropped")] Arc<GuardState>);
 
 #[derive(Debug)]
-struct Kept {
+struct GuardState {
     tasks: Tasks,
     _manager: RuntimeWatch,
 }
 
 impl Keep {
     pub(crate) fn new(tasks: Tasks, manager: RuntimeWatch) -> Self {
-        Self(Arc::new(Kept {
+        Self(Arc::new(GuardState {
             tasks,
             _manager: manager,
         }))
     }
 }
 
-impl Drop for Kept {
+impl Drop for GuardState {
     fn drop(&mut self) {
-        self.tasks.close_after(GRACE);
+        self.tasks.close_after(DROP_GRACE_PERIOD);
     }
 }
 
-/// Closes the tasks of a manager when their runtime ends, for those who wait for them on another runtime. Everything
-/// that needs the tasks holds a clone.
+/// A guard that closes a task group when its runtime shuts down, which wakes callers on other runtimes. Every user of
+/// the group holds a clone.
 #[derive(Clone, Debug)]
 pub(crate) struct RuntimeWatch(
     #[expect(dead_code, reason = "it is held to be dropped")] Arc<oneshot::Sender<Infallible>>,

@@ -50,7 +50,7 @@ pub(crate) struct QueueBody<Q> {
     queue: Arc<Q>,
     stream: StreamNumber,
     /// Reused buffer, empty between polls.
-    burst: Burst,
+    batch: Burst,
 }
 
 impl<Q> QueueBody<Q> {
@@ -58,15 +58,15 @@ impl<Q> QueueBody<Q> {
         Self {
             queue,
             stream,
-            burst: Burst::default(),
+            batch: Burst::default(),
         }
     }
 }
 
 impl<Q: Bursts> MessageSource for QueueBody<Q> {
     fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
-        while ready!(self.queue.poll_take(self.stream, &mut self.burst, cx)) {
-            let bytes = self.burst.send();
+        while ready!(self.queue.poll_take(self.stream, &mut self.batch, cx)) {
+            let bytes = self.batch.send();
             if !bytes.is_empty() {
                 return Poll::Ready(Some(WholeMessages(bytes)));
             }
@@ -188,13 +188,13 @@ mod tests {
     use crate::wire::reader::{Deframer, Received};
     use crate::wire::send_queue::Queue;
 
-    const ROOM: Capacity = Capacity {
+    const CAPACITY: Capacity = Capacity {
         messages: 1000,
         bytes: 1_000_000,
     };
 
     fn queue() -> (Arc<Queue>, QueueBody<Queue>) {
-        let queue = Arc::new(Queue::new(ROOM));
+        let queue = Arc::new(Queue::new(CAPACITY));
         let body = QueueBody::new(Arc::clone(&queue), queue.stream());
         (queue, body)
     }
@@ -208,7 +208,7 @@ mod tests {
         assert!(queue.push(&frame));
     }
 
-    /// The numbers of the messages in `bytes`.
+    /// Returns the call numbers of the messages in `bytes`.
     fn numbers(bytes: Bytes) -> Vec<u64> {
         let mut deframer = Deframer::new(1000);
         deframer.push(bytes);
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_of_the_reverse_direction_take_turns_with_the_others() {
+    fn reverse_and_own_messages_alternate() {
         let (own, own_body) = queue();
         let (reverse, reverse_queue_body) = queue();
         let (sender, reverse_body) = ReverseBody::new();
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_the_reverse_direction_is_not_that_of_the_stream() {
+    fn stream_outlives_reverse_source() {
         let (own, own_body) = queue();
         let (reverse, reverse_queue_body) = queue();
         let (sender, reverse_body) = ReverseBody::new();

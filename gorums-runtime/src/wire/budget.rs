@@ -10,40 +10,40 @@ use tokio_util::sync::ReusableBoxFuture;
 
 use crate::util::Mutex;
 
-/// The bytes that one peer has waiting, on all of its streams and calls: replies that it has not read, or requests.
+/// A limit on the bytes queued for one peer across all its streams and calls: either unread replies or waiting
+/// requests.
 #[derive(Debug)]
 pub(crate) struct Account {
     limit: usize,
-    /// The bytes that an otherwise empty stream may always have, however full the account is.
+    /// The bytes that an empty stream may queue even if the budget is exhausted.
     share: usize,
     bytes: AtomicUsize,
-    /// Notified when there is room again.
-    room: Notify,
+    /// Notified when usage falls below the limit.
+    capacity_freed: Notify,
 }
 
 impl Account {
-    /// An empty account with a limit of `limit` bytes, shared by up to `streams` streams.
+    /// Creates a budget of `limit` bytes, shared by up to `streams` streams.
     pub(crate) fn new(limit: usize, streams: usize) -> Self {
         Self {
             limit,
             share: limit / streams.max(1),
             bytes: AtomicUsize::new(0),
-            room: Notify::new(),
+            capacity_freed: Notify::new(),
         }
     }
 
-    /// The bytes that wait.
+    /// Returns the bytes in use.
     #[cfg(feature = "metrics")]
     pub(crate) fn bytes(&self) -> usize {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// Whether the limit is reached.
     pub(crate) fn is_full(&self) -> bool {
         self.bytes.load(Ordering::Acquire) >= self.limit
     }
 
-    /// Whether there is room for `bytes` more. `alone` means that nothing else waits on their stream.
+    /// Returns whether `bytes` more may be queued. `alone` means that their stream has nothing else queued.
     pub(crate) fn has_room(&self, bytes: usize, alone: bool) -> bool {
         let waiting = self.bytes.load(Ordering::Acquire);
         let fits = waiting.saturating_add(bytes) <= self.limit;
@@ -54,134 +54,142 @@ impl Account {
         self.bytes.fetch_add(bytes, Ordering::AcqRel);
     }
 
-    /// Removes bytes that were added.
+    /// Releases bytes that were added.
     pub(crate) fn subtract(&self, bytes: usize) {
         let before = self.bytes.fetch_sub(bytes, Ordering::AcqRel);
         if before >= self.limit && before - bytes < self.limit {
-            self.room.notify_waiters();
+            self.capacity_freed.notify_waiters();
         }
     }
 
-    /// Waits until the limit is not reached. Whoever stops waiting leaves nothing here.
+    /// Waits until usage is below the limit. Cancelling the future deregisters its waker.
     pub(crate) async fn until_room(&self) {
         loop {
-            // Whoever makes room after this point notifies it.
-            let room = self.room.notified();
+            // Register before the check, so that no notification is missed.
+            let capacity_freed = self.capacity_freed.notified();
             if !self.is_full() {
                 return;
             }
-            room.await;
+            capacity_freed.await;
         }
     }
 }
 
-/// The most bytes by which a queue may differ from the peer's account before the account is updated.
-const GRAIN: usize = 64 * 1024;
+/// The change in a queue's size that triggers an update of the shared budget.
+const REPORT_STEP_BYTES: usize = 64 * 1024;
 
-/// Whether a stream has room for more replies: in its own queue, and in the account of its peer's unread replies.
+/// The backpressure signal for a stream's replies. It combines the stream's own queue with its peer's byte budget.
 #[derive(Debug)]
-pub(super) struct Gate {
+pub(super) struct Backpressure {
     capacity: Capacity,
-    unread: Arc<Account>,
+    budget: Arc<Account>,
     /// Whether the queue is full.
     is_full: AtomicBool,
-    /// Whether somebody waits for room.
+    /// Whether a task is waiting for capacity.
     is_awaited: AtomicBool,
     waiting: AtomicWaker,
-    /// Waits for room in the account.
-    room: Mutex<Option<ReusableBoxFuture<'static, ()>>>,
+    /// The pending wait for capacity in the budget.
+    capacity_freed: Mutex<Option<ReusableBoxFuture<'static, ()>>>,
 }
 
-/// Keeps a gate informed of its queue.
+/// The queue's handle for reporting its size to a [`Backpressure`].
 #[derive(Debug)]
-pub(super) struct Meter {
-    gate: Arc<Gate>,
-    /// How many bytes of the queue the peer's account contains.
+pub(super) struct UsageReporter {
+    backpressure: Arc<Backpressure>,
+    /// The bytes currently charged to the peer's budget.
     reported: usize,
 }
 
-impl Gate {
-    pub(super) fn new(capacity: Capacity, unread: Arc<Account>) -> Self {
+impl Backpressure {
+    pub(super) fn new(capacity: Capacity, budget: Arc<Account>) -> Self {
         Self {
             capacity,
-            unread,
+            budget,
             is_full: AtomicBool::new(false),
             is_awaited: AtomicBool::new(false),
             waiting: AtomicWaker::new(),
-            room: Mutex::default(),
+            capacity_freed: Mutex::default(),
         }
     }
 
-    /// Whether there is room.
+    /// Returns whether both the queue and the budget have capacity.
     pub(super) fn is_open(&self) -> bool {
-        !self.is_full.load(Ordering::Acquire) && !self.unread.is_full()
+        !self.is_full.load(Ordering::Acquire) && !self.budget.is_full()
     }
 
-    /// The account of the peer's unread replies on all of its streams.
-    pub(super) fn unread(&self) -> &Account {
-        &self.unread
+    /// Returns the budget for the peer's unread replies on all its streams.
+    pub(super) fn budget(&self) -> &Account {
+        &self.budget
     }
 
-    /// Ready while the account has room.
-    pub(super) fn poll_account(&self, cx: &mut Context<'_>) -> Poll<()> {
-        if self.unread.is_full() {
-            let mut room = self.room.lock();
-            let until_room = room.get_or_insert_with(|| {
-                let unread = Arc::clone(&self.unread);
-                ReusableBoxFuture::new(async move { unread.until_room().await })
+    /// Polls for capacity in the budget.
+    pub(super) fn poll_budget(&self, cx: &mut Context<'_>) -> Poll<()> {
+        if self.budget.is_full() {
+            let mut capacity_freed = self.capacity_freed.lock();
+            let until_room = capacity_freed.get_or_insert_with(|| {
+                let budget = Arc::clone(&self.budget);
+                ReusableBoxFuture::new(async move { budget.until_room().await })
             });
             ready!(until_room.poll(cx));
-            *room = None;
+            *capacity_freed = None;
         }
         Poll::Ready(())
     }
 
-    /// Wakes the task when the queue changes.
+    /// Registers the task to be woken when the queue changes.
     pub(super) fn wait(&self, cx: &Context<'_>) {
         self.waiting.register(cx.waker());
         self.is_awaited.store(true, Ordering::Release);
     }
 }
 
-impl Meter {
-    pub(super) fn new(gate: Arc<Gate>) -> Self {
-        Self { gate, reported: 0 }
+impl UsageReporter {
+    pub(super) fn new(backpressure: Arc<Backpressure>) -> Self {
+        Self {
+            backpressure,
+            reported: 0,
+        }
     }
 
-    /// Whether the account of the peer is full.
+    /// Returns whether the peer's budget is exhausted.
     pub(super) fn is_peer_full(&self) -> bool {
-        self.gate.unread.is_full()
+        self.backpressure.budget.is_full()
     }
 
-    /// Records how much is in the queue.
+    /// Reports the queue's current size.
     #[inline]
-    pub(super) fn note(&mut self, messages: usize, bytes: usize) {
-        let Self { gate, reported } = self;
-        let full = messages >= gate.capacity.messages || bytes >= gate.capacity.bytes;
-        if full != gate.is_full.load(Ordering::Relaxed) {
-            gate.is_full.store(full, Ordering::Release);
+    pub(super) fn report_usage(&mut self, messages: usize, bytes: usize) {
+        let Self {
+            backpressure,
+            reported,
+        } = self;
+        let full =
+            messages >= backpressure.capacity.messages || bytes >= backpressure.capacity.bytes;
+        if full != backpressure.is_full.load(Ordering::Relaxed) {
+            backpressure.is_full.store(full, Ordering::Release);
         }
-        if bytes >= *reported + GRAIN {
-            gate.unread.add(bytes - *reported);
+        if bytes >= *reported + REPORT_STEP_BYTES {
+            backpressure.budget.add(bytes - *reported);
             *reported = bytes;
-        } else if bytes + GRAIN <= *reported || (bytes == 0 && *reported > 0) {
-            gate.unread.subtract(*reported - bytes);
+        } else if bytes + REPORT_STEP_BYTES <= *reported || (bytes == 0 && *reported > 0) {
+            backpressure.budget.subtract(*reported - bytes);
             *reported = bytes;
         }
-        if gate.is_awaited.load(Ordering::Acquire) && gate.is_awaited.swap(false, Ordering::AcqRel)
+        if backpressure.is_awaited.load(Ordering::Acquire)
+            && backpressure.is_awaited.swap(false, Ordering::AcqRel)
         {
-            gate.waiting.wake();
+            backpressure.waiting.wake();
         }
     }
 }
 
-impl Drop for Meter {
+impl Drop for UsageReporter {
     fn drop(&mut self) {
-        self.gate.unread.subtract(self.reported);
+        self.backpressure.budget.subtract(self.reported);
     }
 }
 
-/// How much a queue holds.
+/// The limits of a queue.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Capacity {
     pub(crate) messages: usize,
@@ -195,27 +203,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stream_on_which_nothing_waits_has_room_for_its_share_whatever_the_others_have() {
-        let account = Account::new(100, 10);
-        assert!(account.has_room(1000, false), "nothing waits anywhere");
-        account.add(95);
-        assert!(account.has_room(5, false) && !account.has_room(6, false));
-        assert!(account.has_room(10, true) && !account.has_room(11, true));
+    fn empty_stream_always_gets_its_share() {
+        let budget = Account::new(100, 10);
+        assert!(budget.has_room(1000, false), "nothing waits anywhere");
+        budget.add(95);
+        assert!(budget.has_room(5, false) && !budget.has_room(6, false));
+        assert!(budget.has_room(10, true) && !budget.has_room(11, true));
     }
 
     #[tokio::test]
-    async fn those_who_wait_for_room_go_on_when_there_is_some() {
-        let account = Arc::new(Account::new(100, 10));
-        account.add(110);
+    async fn waiter_wakes_when_usage_falls_below_limit() {
+        let budget = Arc::new(Account::new(100, 10));
+        budget.add(110);
         let waiting = tokio::spawn({
-            let account = Arc::clone(&account);
-            async move { account.until_room().await }
+            let budget = Arc::clone(&budget);
+            async move { budget.until_room().await }
         });
         tokio::task::yield_now().await;
-        account.subtract(5);
+        budget.subtract(5);
         tokio::task::yield_now().await;
         assert!(!waiting.is_finished());
-        account.subtract(6);
+        budget.subtract(6);
         waiting.await.expect("no panic");
     }
 
@@ -226,14 +234,16 @@ mod tests {
     }
 
     #[test]
-    fn an_account_that_stays_full_does_not_keep_those_who_wait_no_more() {
-        let (account, task) = (Account::new(100, 10), Arc::new(Task));
-        account.add(100);
+    fn cancelled_waiter_is_deregistered() {
+        let (budget, task) = (Account::new(100, 10), Arc::new(Task));
+        budget.add(100);
         let waker = Waker::from(Arc::clone(&task));
-        let mut room = Box::pin(account.until_room());
-        let polled = room.as_mut().poll(&mut Context::from_waker(&waker));
+        let mut capacity_freed = Box::pin(budget.until_room());
+        let polled = capacity_freed
+            .as_mut()
+            .poll(&mut Context::from_waker(&waker));
         assert!(polled.is_pending());
-        drop((room, waker));
+        drop((capacity_freed, waker));
         assert_eq!(Arc::strong_count(&task), 1);
     }
 }

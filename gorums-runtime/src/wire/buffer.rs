@@ -7,7 +7,7 @@ use bytes::{Buf, Bytes};
 /// The length of a message's prefix: a flag for compression, and the message's length in four bytes.
 pub(super) const PREFIX: usize = 5;
 
-/// An encoded message with gRPC's prefix, or memory for one.
+/// A buffer that holds one encoded message with its gRPC length prefix, or is empty.
 ///
 /// Queues copy small messages and share large ones.
 #[derive(Clone, Debug)]
@@ -16,10 +16,9 @@ pub(crate) enum Frame {
     Large(Bytes),
 }
 
-/// Memory for small messages. The next one of the same thread reuses it.
+/// A buffer for a small message, recycled through a thread-local.
 ///
-/// Calls and handlers create many and drop them at once. `bench/benches/instructions.rs` counts what an allocation for
-/// each would cost.
+/// Calls and handlers create many short-lived messages, and this saves an allocation for each.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scratch(Vec<u8>);
 
@@ -27,7 +26,7 @@ thread_local! {
     static SPARE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
-/// Without a message, and without memory yet.
+/// An empty frame, without an allocation.
 impl Default for Frame {
     fn default() -> Self {
         Self::Small(Scratch::default())
@@ -35,28 +34,28 @@ impl Default for Frame {
 }
 
 impl Frame {
-    /// The most bytes of a small message.
+    /// The size up to which queues copy a message instead of sharing it.
     pub(super) const SMALL: usize = 4 * 1024;
 
-    /// Memory for a message that is sent at once.
+    /// Returns an empty frame that uses the thread's spare buffer.
     #[inline]
     pub(super) fn spare() -> Self {
         Self::Small(Scratch(spare()))
     }
 
-    /// The frame of an encoded `message`, which was received.
+    /// Copies an encoded `message` and adds its length prefix.
     pub(crate) fn received(message: &[u8]) -> Self {
         let mut frame = Self::spare();
         frame.write(PREFIX + message.len(), |frame| {
             frame.push(0);
-            // It was within the limit of gRPC.
+            // The length fits, because it came from a length prefix.
             frame.extend_from_slice(&(message.len() as u32).to_be_bytes());
             frame.extend_from_slice(message);
         });
         frame
     }
 
-    /// Replaces the message by one of `len` bytes, which `write` appends.
+    /// Replaces the contents with the `len` bytes that `write` appends.
     #[inline]
     pub(super) fn write(&mut self, len: usize, write: impl FnOnce(&mut Vec<u8>)) {
         if len > Self::SMALL {
@@ -78,7 +77,6 @@ impl Frame {
         }
     }
 
-    /// Forgets the message.
     #[inline]
     pub(crate) fn clear(&mut self) {
         match self {
@@ -87,7 +85,7 @@ impl Frame {
         }
     }
 
-    /// The same message in no more memory than it needs, for messages that have to wait.
+    /// Releases spare capacity. Use this for a message that has to wait.
     pub(crate) fn set_aside(self) -> Self {
         match self {
             // A copy has no spare capacity.
@@ -98,7 +96,7 @@ impl Frame {
         }
     }
 
-    /// The bytes as a shared handle.
+    /// Converts the frame to `Bytes`, copying it if it is small.
     pub(super) fn share(&self) -> Bytes {
         match self {
             Self::Small(scratch) => Bytes::copy_from_slice(&scratch.0),
@@ -106,7 +104,6 @@ impl Frame {
         }
     }
 
-    /// All of its bytes; none if there is no message.
     #[inline]
     pub(crate) fn as_slice(&self) -> &[u8] {
         match self {
@@ -116,9 +113,9 @@ impl Frame {
     }
 }
 
-/// The memory that the thread has kept, or none.
+/// Takes the thread's spare buffer, or returns an empty one.
 fn spare() -> Vec<u8> {
-    // The thread-local is gone while the thread ends.
+    // The thread-local is unavailable during thread exit.
     SPARE.try_with(Cell::take).unwrap_or_default()
 }
 
@@ -134,16 +131,16 @@ impl Drop for Scratch {
     }
 }
 
-/// An encoded application message, which is decoded where it is.
+/// An encoded application message that can be decoded without copying.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Payload<'a> {
     bytes: &'a [u8],
-    /// The buffer that it is a part of. Fields of bytes share it. `None` if they are copied.
+    /// The buffer that contains `bytes`. Decoded `Bytes` fields share it, or are copied if this is `None`.
     source: Option<&'a Bytes>,
 }
 
 impl<'a> Payload<'a> {
-    /// A part of `source`.
+    /// Wraps `bytes`, which must be a subslice of `source`.
     pub(crate) fn of(bytes: &'a [u8], source: &'a Bytes) -> Self {
         Self {
             bytes,
@@ -151,17 +148,17 @@ impl<'a> Payload<'a> {
         }
     }
 
-    /// Another part of the same buffer.
+    /// Wraps another subslice of the same buffer.
     pub(super) fn beside(self, bytes: &'a [u8]) -> Self {
         Self { bytes, ..self }
     }
 
-    /// All of `source`.
+    /// Wraps all of `source`.
     pub(crate) fn whole(source: &'a Bytes) -> Self {
         Self::of(source, source)
     }
 
-    /// Bytes of which the decoded message keeps copies.
+    /// Wraps bytes that decoding will copy.
     pub(crate) fn copied(bytes: &'a [u8]) -> Self {
         Self {
             bytes,
@@ -169,12 +166,11 @@ impl<'a> Payload<'a> {
         }
     }
 
-    /// Its bytes.
     pub(crate) fn bytes(&self) -> &'a [u8] {
         self.bytes
     }
 
-    /// Its bytes as a shared handle to the buffer that they arrived in.
+    /// Converts the payload to `Bytes`, sharing the receive buffer if possible.
     pub(crate) fn share(&self) -> Bytes {
         self.part(self.bytes)
     }
@@ -230,13 +226,13 @@ mod tests {
     }
 
     #[test]
-    fn a_small_message_lies_where_the_one_before_did() {
+    fn small_messages_reuse_buffer() {
         let first = memory(&small());
         assert_eq!(memory(&small()), first);
     }
 
     #[test]
-    fn a_small_message_that_waits_has_no_more_memory_than_it_needs() {
+    fn shrinking_releases_spare_buffer() {
         let message = small();
         let spare = memory(&message);
         let waiting = message.set_aside();
@@ -246,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_has_the_message_that_was_written_last() {
+    fn write_replaces_previous_message() {
         let mut frame = Frame::default();
         for len in [3, Frame::SMALL + 1, 5] {
             frame.write(len, |bytes| bytes.resize(len, 7));

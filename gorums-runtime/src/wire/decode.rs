@@ -1,4 +1,4 @@
-//! Decodes messages of node streams.
+//! Decodes node stream messages.
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue};
@@ -12,32 +12,32 @@ use super::encode::END;
 use super::fields::{Entries, EntryIter, MOST_ENTRIES, MOST_ENTRY_BYTES, field, key, varint};
 use crate::rpc::status::{bounded, shortened};
 
-/// The most details of a status that are kept.
-const MOST_DETAILS: usize = 256;
+/// Further details of a received status are dropped.
+const MAX_STATUS_DETAILS: usize = 256;
 
 /// A received request or reply: a `stream.Message`.
 ///
-/// Most have only a number, a method and a payload, which are borrowed.
+/// Most messages have only a number, a method and a payload, which borrow from the receive buffer.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct StreamMessage<'a> {
     number: u64,
     method: &'a [u8],
     payload: Payload<'a>,
-    /// Its metadata, unless that is among the extras.
+    /// The metadata, unless the slow path stored it in `extras`.
     entries: EntryIter<'a>,
     extras: Option<Box<Extras>>,
 }
 
-/// What few messages have.
+/// Rare fields, boxed to keep the message small.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Extras {
-    /// How the call failed. On replies only.
+    /// The error, in the reply to a failed call.
     status: Option<RpcStatus>,
-    /// Metadata that has another form than ours, and how many entries and bytes it has.
+    /// Metadata decoded by the slow path.
     entries: Entries,
     entry_count: usize,
     entry_bytes: usize,
-    /// Whether there was more metadata than allowed. The excess was not kept.
+    /// Whether the metadata exceeded the limits. The excess is dropped.
     has_excess: bool,
 }
 
@@ -57,32 +57,31 @@ pub(crate) struct RpcStatus {
     code: i32,
     #[prost(string, tag = "2")]
     message: String,
-    /// Each a `google.protobuf.Any`, which is not decoded.
+    /// Encoded `google.protobuf.Any` values.
     #[prost(bytes = "bytes", repeated, tag = "3")]
     details: Vec<Bytes>,
 }
 
 impl<'a> StreamMessage<'a> {
-    /// Decodes a message from all of `bytes`, which are a part of `source`.
+    /// Decodes `bytes`, which must be a subslice of `source`.
     #[inline]
     pub(crate) fn decode(bytes: &'a [u8], source: &'a Bytes) -> Result<Self, DecodeError> {
-        match Self::usual(bytes, source) {
+        match Self::decode_fast(bytes, source) {
             Some(message) => Ok(message),
-            None => Self::unusual(bytes, source),
+            None => Self::decode_slow(bytes, source),
         }
     }
 
     #[cold]
-    fn unusual(bytes: &'a [u8], source: &'a Bytes) -> Result<Self, DecodeError> {
+    fn decode_slow(bytes: &'a [u8], source: &'a Bytes) -> Result<Self, DecodeError> {
         let mut message = Self::empty(source);
         message.read(bytes)?;
         Ok(message)
     }
 
-    /// A message with a number, a short name of a method, metadata if there is any, and a payload, in that order. Nearly all
-    /// are of this form.
+    /// Decodes the common layout: number, short method name, optional metadata and payload, in that order.
     #[inline]
-    fn usual(bytes: &'a [u8], source: &'a Bytes) -> Option<Self> {
+    fn decode_fast(bytes: &'a [u8], source: &'a Bytes) -> Option<Self> {
         let [key::NUMBER, rest @ ..] = bytes else {
             return None;
         };
@@ -124,10 +123,10 @@ impl<'a> StreamMessage<'a> {
         })
     }
 
-    /// Decodes as much as possible of a message whose end is missing.
-    pub(crate) fn decode_beginning(bytes: &'a Bytes) -> Self {
+    /// Decodes the complete fields of a truncated message.
+    pub(crate) fn decode_truncated(bytes: &'a Bytes) -> Self {
         let mut message = Self::empty(bytes);
-        // The bytes end somewhere within a field.
+        // The last field is expected to be incomplete.
         let _ = message.read(bytes);
         message
     }
@@ -142,28 +141,27 @@ impl<'a> StreamMessage<'a> {
         }
     }
 
-    /// The same message, now failed with `status`.
+    /// Sets the message's status.
     pub(crate) fn failed(mut self, status: &Status) -> Self {
         self.extras().status = Some(RpcStatus::of(status));
         self
     }
 
-    /// The call's number, which its replies carry back.
+    /// Returns the call number.
     pub(crate) fn number(&self) -> u64 {
         self.number
     }
 
-    /// The method's full name with dots.
+    /// Returns the method name, as `package.Service.Method`.
     pub(crate) fn method(&self) -> &'a [u8] {
         self.method
     }
 
-    /// The application's message.
     pub(crate) fn payload(&self) -> Payload<'a> {
         self.payload
     }
 
-    /// The message's metadata.
+    /// Returns the metadata.
     #[inline]
     pub(crate) fn entries(&self) -> EntryIter<'_> {
         match &self.extras {
@@ -172,25 +170,25 @@ impl<'a> StreamMessage<'a> {
         }
     }
 
-    /// Why the message is refused, if it has too much metadata.
+    /// Returns an error if the metadata exceeded the limits.
     #[inline]
     pub(crate) fn excess(&self) -> Option<Status> {
         let extras = self.extras.as_ref()?;
         extras.has_excess.then(too_much_metadata)
     }
 
-    /// Whether the message carries an entry with this key.
+    /// Returns whether the metadata contains `key`.
     pub(crate) fn has(&self, key: &str) -> bool {
         self.entries().value_of(key).is_some()
     }
 
-    /// Why the call failed, if it did, or why the message is refused.
+    /// Returns the error that the message carries, or the error for excess metadata.
     #[inline]
     pub(crate) fn failure(&self) -> Option<Status> {
         self.extras.as_ref()?.failure(self.entries())
     }
 
-    /// Reads the fields in `rest`, up to the first error. Of a repeated field, the last value counts.
+    /// Merges the fields in `rest`, up to the first error. If a scalar field repeats, the last value wins.
     fn read(&mut self, mut rest: &'a [u8]) -> Result<(), DecodeError> {
         while !rest.is_empty() {
             let (tag, wire_type) = encoding::decode_key(&mut rest)?;
@@ -223,7 +221,7 @@ impl<'a> StreamMessage<'a> {
     }
 }
 
-/// Why a message with more metadata than allowed is refused, by either side.
+/// Returns the error for excess metadata, on sending or receiving.
 pub(super) fn too_much_metadata() -> Status {
     Status::resource_exhausted(format!(
         "the message has too much metadata: the limit is {MOST_ENTRIES} entries and {MOST_ENTRY_BYTES} bytes"
@@ -240,9 +238,10 @@ impl Extras {
         let status = self.status.as_ref()?;
         let code = Code::from_i32(status.code);
         (code != Code::Ok).then(|| {
-            let details = match status.details.is_empty() {
-                true => Bytes::new(),
-                false => status.encode_to_vec().into(),
+            let details = if status.details.is_empty() {
+                Bytes::new()
+            } else {
+                status.encode_to_vec().into()
             };
             let mut failure = Status::with_details(code, status.message.clone(), details);
             let entries = entries.filter(|(key, _)| *key != END);
@@ -251,7 +250,7 @@ impl Extras {
         })
     }
 
-    /// Adds an entry, unless there are too many: each occupies more memory than it has bytes.
+    /// Adds an entry unless the limits are exceeded. The count is limited because even an empty entry costs memory.
     fn add_entry(&mut self, entry: &[u8]) -> Result<(), DecodeError> {
         self.entry_bytes += entry.len();
         self.has_excess |= self.entry_count >= MOST_ENTRIES || self.entry_bytes > MOST_ENTRY_BYTES;
@@ -265,15 +264,15 @@ impl Extras {
 }
 
 impl RpcStatus {
-    /// Reads the fields in `rest`. Skips details beyond the limit: each occupies more memory than it has bytes.
+    /// Merges the fields in `rest`. Skips excess details, because even an empty one costs memory.
     fn read(&mut self, mut rest: &[u8]) -> Result<(), DecodeError> {
         while !rest.is_empty() {
             let (tag, wire_type) = encoding::decode_key(&mut rest)?;
             let context = DecodeContext::default();
-            if tag == 3 && self.details.len() >= MOST_DETAILS {
+            if tag == 3 && self.details.len() >= MAX_STATUS_DETAILS {
                 encoding::skip_field(wire_type, tag, &mut rest, context)?;
             } else if tag == 2 && wire_type == WireType::LengthDelimited {
-                // A text that is not UTF-8 must not hide the code.
+                // Invalid UTF-8 in the message must not hide the code.
                 self.message = String::from_utf8_lossy(field(&mut rest)?).into_owned();
             } else {
                 self.merge_field(tag, wire_type, &mut rest, context)?;
@@ -292,7 +291,7 @@ impl RpcStatus {
         )))
     }
 
-    /// Converts `status` into its form on the wire, cut as over plain gRPC if it is long.
+    /// Converts `status` for sending, truncated in the same way as over plain gRPC.
     pub(crate) fn of(status: &Status) -> Self {
         let shorter = shortened(status);
         let status = shorter.as_ref().unwrap_or(status);
@@ -306,8 +305,7 @@ impl RpcStatus {
     }
 }
 
-/// Adds `entries` to `metadata`, where they replace values with the same keys. Entries that no header could carry are
-/// left out.
+/// Adds `entries` to `metadata`, replacing values with the same keys. Skips entries that are not valid headers.
 pub(crate) fn replace_entries<'a>(
     metadata: &mut MetadataMap,
     entries: impl IntoIterator<Item = (&'a str, &'a str), IntoIter: Clone>,
@@ -321,7 +319,7 @@ pub(crate) fn replace_entries<'a>(
         headers.remove(key);
     }
     for (key, value) in entries {
-        // The map has room for many more entries than a message and its stream may have.
+        // The metadata limits keep the map far below its maximum size.
         if headers.try_append(key, value).is_err() {
             return;
         }
@@ -337,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_may_come_in_any_order_and_more_than_once() {
+    fn fields_may_be_reordered_and_repeated() {
         let bytes = Bytes::from_static(b"\x2a\x01a\x0a0skipped");
         let message = decode(&bytes).expect_err("a number is no string");
         assert!(message.to_string().contains("wire type"), "{message}");
@@ -350,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_may_have_more_bytes_than_they_need() {
+    fn overlong_varint_keys_are_accepted() {
         let bytes = Bytes::from_static(
             b"\x88\x00\x07\x92\x80\x00\x03p.S\xaa\x00\x02bc\xa2\x00\x03\x0a\x01k",
         );
@@ -362,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_empty() {
+    fn missing_fields_are_empty() {
         let bytes = Bytes::new();
         let message = decode(&bytes).expect("it is well-formed");
         assert_eq!((message.number(), message.method()), (0, &b""[..]));
@@ -371,20 +369,20 @@ mod tests {
     }
 
     #[test]
-    fn what_ends_too_early_cannot_be_read_but_its_beginning_can() {
+    fn truncated_message_decodes_only_partially() {
         let whole = Bytes::from_static(b"\x08\x07\x12\x03p.S\x2a\x05abcde");
         for end in [1, 3, 5, 8, 12] {
             decode(&whole.slice(..end)).expect_err("its end is missing");
         }
         let beginning = whole.slice(..10);
-        let beginning = StreamMessage::decode_beginning(&beginning);
+        let beginning = StreamMessage::decode_truncated(&beginning);
         assert_eq!((beginning.number(), beginning.method()), (7, &b"p.S"[..]));
         assert!(beginning.payload().bytes().is_empty());
         let endless = Bytes::from_static(b"\x2a\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01");
         decode(&endless).expect_err("nothing is as long");
     }
 
-    /// An entry with this key and value, as a field of a message.
+    /// Encodes a metadata entry as a message field.
     fn entry(key: &str, value: &str) -> Vec<u8> {
         let (key, value) = (key.to_string(), value.to_string());
         let mut field = vec![key::ENTRY];
@@ -394,9 +392,9 @@ mod tests {
     }
 
     #[test]
-    fn a_message_has_no_more_entries_than_may_be_and_says_if_there_were_more() {
-        let most = Bytes::from(entry("k", "").repeat(MOST_ENTRIES));
-        let message = decode(&most).expect("it is well-formed");
+    fn metadata_entry_count_is_limited() {
+        let at_limit = Bytes::from(entry("k", "").repeat(MOST_ENTRIES));
+        let message = decode(&at_limit).expect("it is well-formed");
         assert!(message.excess().is_none() && message.failure().is_none());
         assert_eq!(message.entries().count(), MOST_ENTRIES);
 
@@ -408,8 +406,8 @@ mod tests {
     }
 
     #[test]
-    fn a_message_has_no_more_bytes_of_entries_than_may_be_and_says_if_there_were_more() {
-        // A key and a value have a byte for the field, and one or three for their lengths.
+    fn metadata_size_is_limited() {
+        // Subtract the key, its two bytes of overhead, and the value's four.
         let fits = "v".repeat(MOST_ENTRY_BYTES - 1 - 2 - 4);
         let message = Bytes::from(entry("k", &fits));
         assert!(
@@ -428,9 +426,9 @@ mod tests {
     }
 
     #[test]
-    fn a_status_has_no_more_details_than_are_kept() {
+    fn status_details_are_limited() {
         let mut status = vec![8, 10];
-        status.extend(b"\x1a\x00".repeat(100 * MOST_DETAILS));
+        status.extend(b"\x1a\x00".repeat(100 * MAX_STATUS_DETAILS));
         status.extend(b"\x12\x02no");
         let mut field = vec![key::STATUS];
         prost::encoding::encode_varint(status.len() as u64, &mut field);
@@ -439,11 +437,11 @@ mod tests {
         let failure = message.failure().expect("it failed");
         assert_eq!((failure.code(), failure.message()), (Code::Aborted, "no"));
         let details = RpcStatus::decode(failure.details()).expect("it is a status");
-        assert_eq!(details.details.len(), MOST_DETAILS);
+        assert_eq!(details.details.len(), MAX_STATUS_DETAILS);
     }
 
     #[test]
-    fn a_status_whose_message_is_not_utf8_keeps_its_code_and_what_can_be_read() {
+    fn non_utf8_status_keeps_code_and_valid_text() {
         let bytes = Bytes::from_static(b"\x08\x07\x1a\x07\x08\x05\x12\x03no\xff");
         let message = decode(&bytes).expect("it is well-formed");
         let failure = message.failure().expect("it failed");
@@ -452,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_count_before_metadata_of_the_same_keys_also_if_they_are_binary() {
+    fn call_metadata_overrides_stream_metadata() {
         let mut metadata = MetadataMap::new();
         metadata.insert("a", "stream".parse().expect("ASCII"));
         metadata.insert("b", "stream".parse().expect("ASCII"));

@@ -1,4 +1,4 @@
-//! Encodes messages of node streams.
+//! Encodes node stream messages.
 
 use prost::Message;
 use prost::encoding::{encode_varint, encoded_len_varint};
@@ -13,36 +13,34 @@ use super::fields::{
 use super::ids::CallNumber;
 use crate::rpc::{Envelope, MessageSize, MethodDescriptor};
 
-/// The entry of a message that ends a stream of replies.
+/// The metadata key that ends a reply stream.
 pub(crate) const END: &str = "gorums-end";
-/// The entry of a message that withdraws a call.
+/// The metadata key that cancels a call.
 pub(crate) const CANCEL: &str = "gorums-cancel";
 
-/// A message without its payload.
+/// All fields of an outgoing message except its payload.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Head<'a> {
-    /// The call's number.
     pub(crate) number: u64,
-    /// The method; `None` in messages about a call that the peer knows.
+    /// `None` in control messages.
     pub(crate) method: Option<MethodName<'a>>,
-    /// How the call failed.
+    /// The error, in the reply to a failed call.
     pub(crate) status: Option<&'a RpcStatus>,
-    /// Metadata of the call.
     pub(crate) metadata: Option<&'a MetadataMap>,
-    /// An entry of the protocol itself: its key and value.
+    /// An additional metadata entry defined by the protocol, such as the timeout.
     pub(crate) entry: Option<(&'a str, &'a str)>,
 }
 
-/// The full name of a method, with dots.
+/// A method's full name, encoded as `package.Service.Method`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum MethodName<'a> {
     Of(&'a MethodDescriptor),
-    /// As it was received.
+    /// The name from a request, already encoded.
     Received(&'a [u8]),
 }
 
 impl<'a> Head<'a> {
-    /// The head of a request in `envelope`.
+    /// Creates the header of a request.
     pub(crate) fn of_request(number: CallNumber, envelope: &'a Envelope) -> Self {
         Self {
             number: number.get(),
@@ -53,7 +51,7 @@ impl<'a> Head<'a> {
         }
     }
 
-    /// Encodes the message with `request`, unless that is larger than `limit`.
+    /// Encodes the message with `request` as its payload. Fails if that exceeds `limit`.
     pub(crate) fn with_request(
         &self,
         request: &impl Message,
@@ -85,9 +83,9 @@ impl<'a> Head<'a> {
         };
         let name = self.method.map_or(0, |method| method.len());
         let mut len = number + field_len(name) + field_len(payload_len);
-        let has_rest = self.status.is_some() || self.metadata.is_some() || self.entry.is_some();
-        if has_rest {
-            len += self.rest_len()?;
+        let has_extras = self.status.is_some() || self.metadata.is_some() || self.entry.is_some();
+        if has_extras {
+            len += self.extras_len()?;
         }
         let prefix = u32::try_from(len).map_err(|_| {
             Status::resource_exhausted(format!(
@@ -95,7 +93,7 @@ impl<'a> Head<'a> {
             ))
         })?;
         frame.write(PREFIX + len, |frame| {
-            let mut start = Beginning::default();
+            let mut start = StackBuffer::default();
             start.put_prefix(prefix);
             if self.number != 0 {
                 start.put(key::NUMBER, self.number);
@@ -108,11 +106,11 @@ impl<'a> Head<'a> {
                 }
                 _ => start.write(frame),
             }
-            if has_rest {
-                self.write_rest(frame);
+            if has_extras {
+                self.write_extras(frame);
             }
             if payload_len > 0 {
-                let mut field = Beginning::default();
+                let mut field = StackBuffer::default();
                 field.put(key::PAYLOAD, payload_len as u64);
                 field.write(frame);
                 payload.encode_raw(frame);
@@ -121,15 +119,15 @@ impl<'a> Head<'a> {
         Ok(())
     }
 
-    /// The length of the fields that few messages have.
-    fn rest_len(&self) -> Result<usize, Status> {
+    /// Validates the metadata, and returns the encoded size of the status and metadata.
+    fn extras_len(&self) -> Result<usize, Status> {
         let status = self.status;
         let mut len = status.map_or(0, |status| message_len(status.encoded_len()));
         let (mut entries, mut entry_bytes) = (0, 0);
         for (key, value) in self.metadata_entries() {
             let value = std::str::from_utf8(value).map_err(|_| {
                 Status::invalid_argument(format!(
-                    "the value of the metadata {key:?} is not UTF-8, which node streams carry; give it a key that ends in -bin"
+                    "the value of the metadata {key:?} is not UTF-8, which node streams require; use a key that ends in -bin"
                 ))
             })?;
             let entry = entry_len(key, value.as_bytes());
@@ -149,7 +147,7 @@ impl<'a> Head<'a> {
         Ok(len)
     }
 
-    fn write_rest(&self, frame: &mut Vec<u8>) {
+    fn write_extras(&self, frame: &mut Vec<u8>) {
         if let Some(status) = self.status {
             frame.push(key::STATUS);
             encode_varint(status.encoded_len() as u64, frame);
@@ -163,7 +161,7 @@ impl<'a> Head<'a> {
         }
     }
 
-    /// The keys and values of the metadata. Binary values are in base64, as in HTTP headers.
+    /// Iterates over the metadata. Binary values are in base64, as in HTTP headers.
     fn metadata_entries(&self) -> impl Iterator<Item = (&str, &[u8])> {
         let entries = self.metadata.into_iter().flat_map(MetadataMap::iter);
         entries.map(|entry| match entry {
@@ -186,7 +184,7 @@ impl MethodName<'_> {
     fn write(&self, frame: &mut Vec<u8>) {
         match self {
             Self::Of(method) => {
-                // Its name in paths has a slash in place of the last dot.
+                // Replace the slash in `package.Service/Method`.
                 let dot = frame.len() + method.service().len();
                 frame.extend_from_slice(method.full_name().as_bytes());
                 frame[dot] = b'.';
@@ -196,18 +194,17 @@ impl MethodName<'_> {
     }
 }
 
-/// The first bytes of a message, or of a field: its prefix, keys, numbers and lengths.
+/// A small buffer for the length prefix, field keys and varints.
 ///
-/// They are put together in place and appended at once. Appending them one by one takes several times as many
-/// instructions (`bench/benches/instructions.rs`).
+/// Appending these to a `Vec` byte by byte takes several times as many instructions.
 #[derive(Default)]
-struct Beginning {
-    /// Enough for the prefix, a number, and a length of 32 bits.
+struct StackBuffer {
+    /// Large enough for the prefix, a call number and a 32-bit length.
     bytes: [u8; 24],
     len: usize,
 }
 
-impl Beginning {
+impl StackBuffer {
     #[inline]
     fn put_prefix(&mut self, len: u32) {
         self.bytes[1..PREFIX].copy_from_slice(&len.to_be_bytes());
@@ -233,7 +230,7 @@ impl Beginning {
     #[inline]
     fn write(&self, frame: &mut Vec<u8>) {
         let end = frame.len() + self.len;
-        // To copy all of them and cut is faster than to copy a number of bytes that the compiler does not know.
+        // A fixed-size copy and a truncation are faster than a variable-size copy.
         frame.extend_from_slice(&self.bytes);
         frame.truncate(end);
     }
@@ -248,7 +245,7 @@ mod tests {
 
     const READ: MethodDescriptor = MethodDescriptor::new("/proto.Storage/ReadQC");
 
-    /// The message in a frame, and that its prefix tells its length.
+    /// Checks the length prefix and returns the message after it.
     fn message(frame: &Frame) -> &[u8] {
         let (prefix, message) = frame.as_slice().split_at(PREFIX);
         assert_eq!(prefix[0], 0);
@@ -257,8 +254,8 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_what_go_sends() {
-        let head = Head {
+    fn request_encoding_matches_go() {
+        let header = Head {
             number: 1,
             method: Some(MethodName::Of(&READ)),
             ..Head::default()
@@ -267,15 +264,15 @@ mod tests {
             key: "k".to_string(),
             ..MetadataEntry::default()
         };
-        let frame = head.with(&key).expect("it is small");
+        let frame = header.with(&key).expect("it is small");
         let recorded = b"\x08\x01\x12\x14proto.Storage.ReadQC\x2a\x03\x0a\x01k";
         assert_eq!(message(&frame), recorded);
-        let empty = head.alone().expect("it is small");
+        let empty = header.alone().expect("it is small");
         assert_eq!(message(&empty), &recorded[..24]);
     }
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn message_round_trips() {
         let mut metadata = MetadataMap::new();
         metadata.insert("trace", "abc".parse().expect("ASCII"));
         metadata.insert_bin(
@@ -283,7 +280,7 @@ mod tests {
             tonic::metadata::MetadataValue::from_bytes(&[0, 255]),
         );
         let status = RpcStatus::of(&Status::aborted("no"));
-        let head = Head {
+        let header = Head {
             number: 1 << 63 | 5,
             method: Some(MethodName::Of(&READ)),
             status: Some(&status),
@@ -294,10 +291,10 @@ mod tests {
             key: "k".repeat(300),
             value: String::new(),
         };
-        let frame = head.with(&payload).expect("it is small");
+        let frame = header.with(&payload).expect("it is small");
         let bytes = Bytes::copy_from_slice(message(&frame));
         let read = StreamMessage::decode(&bytes, &bytes).expect("it is well-formed");
-        assert_eq!(read.number(), head.number);
+        assert_eq!(read.number(), header.number);
         assert_eq!(read.method(), b"proto.Storage.ReadQC");
         assert_eq!(
             read.failure().map(|status| status.code()),
@@ -312,36 +309,36 @@ mod tests {
     }
 
     #[test]
-    fn a_message_has_no_more_entries_than_its_receiver_takes_with_that_of_the_protocol() {
+    fn protocol_entry_counts_towards_metadata_limit() {
         let mut metadata = MetadataMap::new();
         for _ in 0..MOST_ENTRIES {
             metadata.append("k", "v".parse().expect("ASCII"));
         }
-        let head = Head {
+        let header = Head {
             metadata: Some(&metadata),
             ..Head::default()
         };
-        head.alone().expect("as many as may be");
+        header.alone().expect("as many as may be");
         let entry = Some(("grpc-timeout", "1S"));
-        let refused = Head { entry, ..head }.alone().expect_err("one more");
+        let refused = Head { entry, ..header }.alone().expect_err("one more");
         assert_eq!(refused.code(), tonic::Code::ResourceExhausted);
     }
 
     #[test]
-    fn number_0_is_absent() {
+    fn call_number_zero_is_omitted() {
         assert!(message(&Head::default().alone().expect("it is small")).is_empty());
     }
 
     #[test]
-    fn what_is_empty_is_counted_as_it_is_written() {
+    fn length_prefix_is_correct_for_empty_fields() {
         let status = RpcStatus::of(&Status::ok(""));
-        let head = Head {
+        let header = Head {
             method: Some(MethodName::Received(b"")),
             status: Some(&status),
             entry: Some(("", "")),
             ..Head::default()
         };
-        let frame = head.alone().expect("it is small");
+        let frame = header.alone().expect("it is small");
         assert_eq!(message(&frame), b"\x1a\x00\x22\x00");
     }
 }

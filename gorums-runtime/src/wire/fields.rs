@@ -4,7 +4,7 @@ use prost::DecodeError;
 use prost::encoding::{self, DecodeContext, WireType, encode_varint, encoded_len_varint};
 use smallvec::SmallVec;
 
-/// The keys of the fields of a `stream.Message`, and of its entries: all but the number are of variable length.
+/// The protobuf keys (tag and wire type) of `stream.Message` and `stream.MetadataEntry`.
 pub(super) mod key {
     pub(crate) const NUMBER: u8 = 1 << 3;
     pub(crate) const METHOD: u8 = 2 << 3 | 2;
@@ -28,7 +28,7 @@ pub(super) fn varint(rest: &mut &[u8]) -> Result<u64, DecodeError> {
     }
 }
 
-/// Reads the bytes of a field from `rest`, which begins with their number.
+/// Reads a length-delimited field from `rest`.
 #[inline]
 pub(super) fn field<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], DecodeError> {
     let mut after = *rest;
@@ -39,7 +39,7 @@ pub(super) fn field<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], DecodeError> {
             *rest = next;
             Ok(field)
         }
-        // prost creates the error.
+        // Let prost construct the error.
         None => {
             encoding::skip_field(WireType::LengthDelimited, 1, rest, DecodeContext::default())?;
             Ok(&[])
@@ -47,7 +47,7 @@ pub(super) fn field<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], DecodeError> {
     }
 }
 
-/// The length of a field with its key. Empty fields are absent.
+/// Returns the encoded size of a bytes field, including its key. An empty field is omitted.
 pub(super) fn field_len(len: usize) -> usize {
     match len {
         0 => 0,
@@ -55,7 +55,7 @@ pub(super) fn field_len(len: usize) -> usize {
     }
 }
 
-/// The length of a message field with its key. Empty messages are present.
+/// Returns the encoded size of a message field, including its key. An empty message is still encoded.
 pub(super) fn message_len(len: usize) -> usize {
     1 + encoded_len_varint(len as u64) + len
 }
@@ -76,45 +76,43 @@ pub(super) fn write_entry(key: &str, value: &[u8], frame: &mut Vec<u8>) {
     }
 }
 
-/// The most entries of metadata in a message.
+/// The limit on metadata entries per message.
 pub(crate) const MOST_ENTRIES: usize = 256;
 
-/// The most bytes of metadata in a message, encoded.
+/// The limit on encoded metadata per message.
 pub(crate) const MOST_ENTRY_BYTES: usize = 64 * 1024;
 
-/// How many bytes need no memory of their own. A deadline has 27, and a group 18 or more.
-const INLINE: usize = 48;
+/// The metadata size that needs no allocation. A deadline takes 27 bytes, and a group at least 18.
+const INLINE_BYTES: usize = 48;
 
-/// The keys and values of a message's metadata, in the encoding of the message. Most messages have none, or a deadline.
+/// A message's metadata in its protobuf encoding. Most messages have none, or only a deadline.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Entries(SmallVec<[u8; INLINE]>);
+pub(crate) struct Entries(SmallVec<[u8; INLINE_BYTES]>);
 
-/// Entries that are read where they are.
+/// An iterator over encoded metadata entries.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct EntryIter<'a>(&'a [u8]);
 
 impl Entries {
-    /// Whether there are none.
     #[inline]
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The keys and values.
     #[inline]
     pub(crate) fn iter(&self) -> EntryIter<'_> {
         EntryIter(&self.0)
     }
 
-    /// How many bytes of memory they have beyond their own size.
+    /// Returns the size of the heap allocation, if any.
     pub(crate) fn memory(&self) -> usize {
-        match self.0.spilled() {
-            true => self.0.capacity(),
-            false => 0,
+        if self.0.spilled() {
+            self.0.capacity()
+        } else {
+            0
         }
     }
 
-    /// Adds an entry.
     pub(super) fn push(&mut self, key: &str, value: &str) {
         let mut entry = Vec::new();
         write_entry(key, value.as_bytes(), &mut entry);
@@ -123,8 +121,8 @@ impl Entries {
 }
 
 impl<'a> EntryIter<'a> {
-    /// Splits off the entries that `bytes` begin with. `None` if some have another form than ours, are not in ASCII, or there
-    /// are too many.
+    /// Splits the leading entries off `bytes`. Returns `None` if they are not canonically encoded, are not ASCII, or
+    /// exceed the limits.
     #[inline]
     pub(super) fn split(bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
         let (mut rest, mut entries, mut entry_bytes) = (bytes, 0, 0);
@@ -137,29 +135,28 @@ impl<'a> EntryIter<'a> {
             entries += 1;
             entry_bytes += entry.len;
         }
-        let is_within = entries <= MOST_ENTRIES && entry_bytes <= MOST_ENTRY_BYTES;
-        is_within.then(|| (Self(&bytes[..bytes.len() - rest.len()]), rest))
+        let fits = entries <= MOST_ENTRIES && entry_bytes <= MOST_ENTRY_BYTES;
+        fits.then(|| (Self(&bytes[..bytes.len() - rest.len()]), rest))
     }
 
-    /// None.
     pub(super) const NONE: Self = Self(&[]);
 
-    /// Whether there are none.
     #[inline]
     pub(super) fn is_empty(self) -> bool {
         self.0.is_empty()
     }
 
-    /// A copy.
+    /// Copies the remaining entries.
     #[inline]
     pub(crate) fn to_entries(self) -> Entries {
-        match self.is_empty() {
-            true => Entries::default(),
-            false => Entries(SmallVec::from_slice(self.0)),
+        if self.is_empty() {
+            Entries::default()
+        } else {
+            Entries(SmallVec::from_slice(self.0))
         }
     }
 
-    /// The value of the first entry with this key.
+    /// Returns the value of the first entry with this key.
     #[inline]
     pub(crate) fn value_of(mut self, key: &str) -> Option<&'a str> {
         while !self.is_empty() {
@@ -179,15 +176,15 @@ impl<'a> Iterator for EntryIter<'a> {
     fn next(&mut self) -> Option<Self::Item> {
         let entry = Entry::first(self.0)?;
         self.0 = entry.rest;
-        // They have been looked at before.
+        // The entries were validated during decoding.
         let text = |bytes| std::str::from_utf8(bytes).unwrap_or_default();
         Some((text(entry.key), text(entry.value)))
     }
 }
 
-/// An encoded entry, and what follows it.
+/// A parsed metadata entry and the remaining input.
 struct Entry<'a> {
-    /// Its length without its key and its length.
+    /// The encoded size, without the field key and length.
     len: usize,
     key: &'a [u8],
     value: &'a [u8],
@@ -195,7 +192,7 @@ struct Entry<'a> {
 }
 
 impl<'a> Entry<'a> {
-    /// The first entry in `bytes`. `None` if there is none, or it has another form than ours.
+    /// Parses the first entry in `bytes`. Returns `None` if there is none or it is not canonically encoded.
     #[inline]
     fn first(bytes: &'a [u8]) -> Option<Self> {
         let [key::ENTRY, rest @ ..] = bytes else {
@@ -204,8 +201,8 @@ impl<'a> Entry<'a> {
         let mut rest = rest;
         let mut entry = field(&mut rest).ok()?;
         let len = entry.len();
-        let key = part(key::ENTRY_KEY, &mut entry)?;
-        let value = part(key::ENTRY_VALUE, &mut entry)?;
+        let key = optional_field(key::ENTRY_KEY, &mut entry)?;
+        let value = optional_field(key::ENTRY_VALUE, &mut entry)?;
         entry.is_empty().then_some(Self {
             len,
             key,
@@ -215,9 +212,9 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// The field with this key, if the `entry` goes on with it. Empty fields are absent.
+/// Reads the next field if it has this key. An omitted field is empty.
 #[inline]
-fn part<'a>(key: u8, entry: &mut &'a [u8]) -> Option<&'a [u8]> {
+fn optional_field<'a>(key: u8, entry: &mut &'a [u8]) -> Option<&'a [u8]> {
     match entry.split_first() {
         Some((first, rest)) if *first == key => {
             *entry = rest;
@@ -232,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_are_read_as_they_were_written() {
+    fn entries_round_trip() {
         let long = "v".repeat(300);
         let written = [("grpc-timeout", "4999999u"), ("", ""), ("k", &long)];
         let mut entries = Entries::default();
@@ -245,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deadline_needs_no_memory_of_its_own() {
+    fn deadline_entry_is_stored_inline() {
         let mut entries = Entries::default();
         entries.push("grpc-timeout", "99999999m");
         assert_eq!(entries.memory(), 0);

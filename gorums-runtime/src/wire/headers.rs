@@ -1,11 +1,11 @@
-//! How a stream is opened: its method, and the headers of its request and response.
+//! The method and header names of the node stream protocol.
 
 use crate::rpc::MethodDescriptor;
 
-/// The service that streams are calls of.
+/// The gRPC service of node streams.
 pub(crate) const SERVICE: &str = "stream.Gorums";
 
-/// The path of the method that a stream is a call of.
+/// The gRPC path of node streams.
 pub(crate) const PATH: &str = "/stream.Gorums/NodeStream";
 
 /// The method of a barrier: an empty request whose reply confirms the one-way messages before it.
@@ -14,29 +14,30 @@ pub(crate) static FLUSH: MethodDescriptor = MethodDescriptor::new("/stream.Gorum
 /// The name of [`FLUSH`] in a message.
 pub(crate) const FLUSH_NAME: &[u8] = b"stream.Gorums.Flush";
 
-/// The header by which a server says at once that it has taken a stream. Clients of Gorums (2026) wait for it, or for a reply.
+/// The response header that confirms a stream immediately. Go clients after v0.11.0 wait for it or for a reply.
 pub(crate) const ACCEPTED: &str = "gorums-accepted";
 
-/// The header by which a peer announces that it supports the extensions of the protocol.
+/// The header that announces support for the protocol extensions.
 pub(crate) const EXTENSIONS: &str = "gorums-ext";
 
-/// The header that carries the client's name.
+/// The header that carries the client id.
 pub(crate) const CLIENT: &str = "gorums-client";
 
-/// The header that carries the number of the client's stream, by which a server knows which one is the latest.
+/// The header that carries the stream number, which tells the server which of a client's streams is newest.
 pub(crate) const STREAM: &str = "gorums-stream";
 
-/// The header by which a client says that its older stream ends by itself, so that this one follows it in place of ending
-/// it. Servers that support that have the header in their responses. Also the entry of the message after the last request on
-/// the older stream, which stays open for cancellations and reverse calls.
+/// The header that asks the server to let the client's previous stream drain instead of aborting it. Servers that
+/// support this echo the header.
+///
+/// As a metadata key, it marks the end of requests on the previous stream, which stays open for cancellations and
+/// reverse calls.
 pub(crate) const FOLLOWS: &str = "gorums-follows";
 
-/// The header by which a client asks the server to send something at an interval, and the server agrees. Also the entry
-/// of the messages that are sent for that purpose only.
+/// The header that negotiates the server's keepalive interval, and the metadata key of keepalive messages.
 pub(crate) const KEEP_ALIVE: &str = "gorums-keep-alive";
 
-/// The entry of a message that tells a client which of its calls keeps the others waiting: the call's number, a space, and
-/// its service and method.
+/// The metadata key of a head-of-line blocking notice. The value is the blocking call's number, a space, and its
+/// method.
 pub(crate) const HELD_TURN: &str = "gorums-held-turn";
 
 /// The header that makes a plain gRPC stream of one-way messages report failures. If both ends send it, the response has

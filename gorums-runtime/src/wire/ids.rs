@@ -8,67 +8,66 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use http::HeaderValue;
 
-/// The bit that is set in the numbers of one-way calls, which have no place in the table of calls.
+/// The call number bit that marks one-way calls, which are not in the table of in-flight calls.
 const ONE_WAY: NonZeroU64 = NonZeroU64::new(1 << 62).expect("it is not 0");
 
-/// The bit that is set in the numbers of calls that a handler makes, so that the call that it serves waits for the answer.
+/// The call number bit that marks calls made by a handler.
 const NESTED: u64 = 1 << 61;
 
-/// The bit that is set in the numbers of a server's calls to its client, and of the answers to them.
+/// The call number bit that marks reverse calls, from a server to its client, and their replies.
 pub(crate) const FROM_SERVER: u64 = 1 << 63;
 
-/// The number of a call of this client. It is not 0, which stands for no call in messages of the protocol itself.
+/// The number that matches a call's replies to its request. Zero is reserved for control messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct CallNumber(NonZeroU64);
 
 impl CallNumber {
-    /// A received number; `None` if it is 0.
+    /// Converts a number from the wire. Returns `None` for 0.
     pub(crate) fn received(number: u64) -> Option<Self> {
         NonZeroU64::new(number).map(Self)
     }
 
-    /// The call with this index that waits for replies.
+    /// Returns the number of the two-way call with this index.
     pub(crate) fn call(index: u64) -> Self {
         Self(NonZeroU64::MIN.saturating_add(index))
     }
 
-    /// The one-way call with this index.
+    /// Returns the number of the one-way call with this index.
     pub(crate) fn one_way(index: u64) -> Self {
         Self(ONE_WAY | index)
     }
 
-    /// The number of the same call, if a handler makes it.
+    /// Marks the call as made by a handler.
     pub(crate) fn nested(self) -> Self {
         Self(self.0 | NESTED)
     }
 
-    /// Whether a request with this number says that a handler of its sender waits for the answer.
+    /// Returns whether a handler at the sender is waiting for the reply to this call.
     pub(crate) fn is_nested(number: u64) -> bool {
         number & NESTED != 0
     }
 
-    /// The number of the same call, if a server makes it to its client.
+    /// Marks the call as a reverse call.
     pub(crate) fn of_server(self) -> Self {
         Self(self.0 | FROM_SERVER)
     }
 
-    /// The index of a one-way call; `None` for other calls.
+    /// Returns the index of a one-way call, or `None` for other calls.
     pub(crate) fn one_way_index(self) -> Option<u64> {
         let number = self.get() & !FROM_SERVER;
         (number >> 62 == 1).then_some(number & !ONE_WAY.get())
     }
 
-    /// The number as it is sent.
     pub(crate) fn get(self) -> u64 {
         self.0.get()
     }
 }
 
-/// Hashes the numbers of this client's calls. Tables hold no other numbers, so no peer can choose numbers that collide.
+/// A fast hasher for locally assigned call numbers. It is not collision-resistant, so never insert a peer's numbers.
 pub(crate) type HashCallNumber = BuildHasherDefault<CallNumberHasher>;
 
-/// Keeps numbers that follow each other side by side: calls that are sent together are answered together, and their requests
-/// then share cache lines, which move between the threads of callers and streams.
+/// A hasher that maps consecutive numbers to adjacent buckets. Calls that are sent together are answered together, so
+/// fewer cache lines move between threads.
 #[derive(Debug, Default)]
 pub(crate) struct CallNumberHasher(u64);
 
@@ -84,26 +83,24 @@ impl Hasher for CallNumberHasher {
     }
 
     fn finish(&self) -> u64 {
-        // Tables take the place from the lowest bits, and tell neighbours apart by the seven highest.
+        // hashbrown picks the bucket from the low bits, and uses the top seven bits as a tag.
         self.0 ^ self.0 << 57
     }
 }
 
-/// Identifies a stream among all that a manager has opened, to any node. A number is never used again, so nothing of
-/// one stream can be mistaken for a part of a later one.
+/// The number of a stream, unique within its manager. Numbers are never reused, so a stale event cannot affect a later
+/// stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct StreamNumber(NonZeroU64);
 
-/// Numbers the streams of one manager. Clones count together.
+/// A manager's counter of stream numbers. Clones share the counter.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StreamNumbers(Arc<AtomicU64>);
 
 impl StreamNumber {
-    /// The first number of a manager.
     #[cfg(test)]
     pub(crate) const FIRST: Self = Self(NonZeroU64::MIN);
 
-    /// The number as it is sent to servers.
     pub(crate) fn get(self) -> u64 {
         self.0.get()
     }
@@ -115,31 +112,30 @@ impl StreamNumber {
 }
 
 impl StreamNumbers {
-    /// The number of the next stream. A manager that opened one each nanosecond would run out in 500 years.
+    /// Allocates a number. At one per nanosecond, the counter lasts 500 years.
     pub(crate) fn next(&self) -> StreamNumber {
         let before = self.0.fetch_add(1, Ordering::Relaxed);
         StreamNumber(NonZeroU64::MIN.saturating_add(before))
     }
 }
 
-/// The name by which one node recognises a client's streams. It has 128 random bits, so nobody can guess it and take
-/// the client's place. The client has another name for each of its nodes, so these cannot impersonate it to each other.
+/// A secret 128-bit id by which a node recognises a client's streams. The client uses a different id for each node, so
+/// one node cannot impersonate it to another.
 #[derive(Clone)]
 pub(crate) struct ClientId(HeaderValue);
 
 impl ClientId {
-    /// A new name; `None` if the operating system has no random numbers.
+    /// Generates an id. Returns `None` if the operating system's random source fails.
     pub(crate) fn random() -> Option<Self> {
         let mut bytes = [0; 16];
         getrandom::fill(&mut bytes).ok()?;
         let id = format!("{:032x}", u128::from_ne_bytes(bytes));
         let mut id = HeaderValue::try_from(id).ok()?;
-        // It is a secret between the client and the node.
+        // Keep the secret out of logs and HPACK tables.
         id.set_sensitive(true);
         Some(Self(id))
     }
 
-    /// The name as it is sent.
     pub(crate) fn header(&self) -> HeaderValue {
         self.0.clone()
     }
@@ -156,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_one_way_call_is_known_by_its_number_and_others_are_not() {
+    fn flag_bits_identify_call_kind() {
         for index in [0, 1, 1 << 40] {
             let number = CallNumber::one_way(index);
             assert_eq!(number.one_way_index(), Some(index));

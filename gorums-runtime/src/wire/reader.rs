@@ -15,51 +15,47 @@ use super::buffer::PREFIX;
 use super::decode::StreamMessage;
 use crate::rpc::status;
 
-/// The messages that a peer sends on a stream. After an error there are none.
+/// A reader of a node stream's incoming messages. It ends at the first error.
 #[derive(Debug)]
 pub(crate) struct Messages {
-    /// `None` once it has ended.
+    /// `None` once the stream has ended.
     body: Option<Body>,
     deframer: Deframer,
-    /// When the bytes arrived that are being split. Many messages arrive at once.
+    /// The arrival time of the current chunk, which may hold many messages.
     came: Instant,
-    /// How many have arrived.
+    /// The total number of bytes received.
     bytes: u64,
 }
 
 impl Messages {
-    /// Reads the messages in `body`, of at most `most` bytes each.
-    pub(crate) fn new(body: Body, most: usize) -> Self {
+    /// Creates a reader for messages of up to `max_bytes`.
+    pub(crate) fn new(body: Body, max_bytes: usize) -> Self {
         Self {
             body: Some(body),
-            deframer: Deframer::new(most),
+            deframer: Deframer::new(max_bytes),
             came: Instant::now(),
             bytes: 0,
         }
     }
 
-    /// When the last message arrived.
+    /// Returns the arrival time of the latest chunk.
     pub(crate) fn came(&self) -> Instant {
         self.came
     }
 
-    /// How many bytes have arrived.
+    /// Returns the total number of bytes received.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// Returns the next message of those that have arrived.
-    ///
-    /// # Errors
-    ///
-    /// If the stream cannot go on.
+    /// Returns the next buffered message, if it is complete. An error ends the stream.
     #[inline]
     pub(crate) fn next(&mut self) -> Result<Option<Received<'_>>, Status> {
         let Self { body, deframer, .. } = self;
         deframer.next().inspect_err(|_| *body = None)
     }
 
-    /// The last message that [`next`](Self::next) returned whole, encoded.
+    /// Returns the encoding of the last complete message from [`next`](Self::next).
     pub(crate) fn last(&self) -> &[u8] {
         self.deframer.last()
     }
@@ -80,11 +76,12 @@ impl Messages {
                 return Poll::Ready(Ok(false));
             };
             let Some(frame) = ready!(Pin::new(body).poll_frame(cx)?) else {
-                return Poll::Ready(match self.deframer.is_between_messages() {
-                    true => Ok(false),
-                    false => Err(Status::internal(
+                return Poll::Ready(if self.deframer.is_between_messages() {
+                    Ok(false)
+                } else {
+                    Err(Status::internal(
                         "the stream ended in the middle of a message",
-                    )),
+                    ))
                 });
             };
             match frame.into_data() {
@@ -104,87 +101,85 @@ impl Messages {
     }
 }
 
-/// How many bytes of a message that is too large are read, to find out which call it belongs to.
-const GIST: usize = 1024;
+/// The part of an oversized message that is decoded to identify its call.
+const OVERSIZED_PEEK_BYTES: usize = 1024;
 
-/// The most bytes that are allocated before they arrive. A peer may announce more than it sends.
-const AHEAD: usize = 1024 * 1024;
+/// The limit on memory reserved from a length prefix alone. A peer may announce more than it sends.
+const MAX_PREALLOCATED_BYTES: usize = 1024 * 1024;
 
-/// The largest message whose memory is kept for the next one.
-const KEPT: usize = 64 * 1024;
+/// The largest reassembly buffer that is reused.
+const MAX_RETAINED_BYTES: usize = 64 * 1024;
 
-/// Splits bytes into messages, however the bytes arrive. A message that arrived in one piece is not copied.
+/// A parser that splits chunks of bytes into messages. A message within one chunk is not copied.
 #[derive(Debug)]
 pub(crate) struct Deframer {
     /// The limit on the size of a message.
-    most: usize,
-    /// The bytes that have arrived.
+    max_bytes: usize,
+    /// The current chunk.
     bytes: Bytes,
-    /// How many of them have been read.
+    /// The read position in `bytes`.
     read: usize,
-    /// Where the last message is among them, unless it is gathered.
+    /// The position of the last message in `bytes`. Empty if the message is in `assembled`.
     last: Range<usize>,
-    /// The beginning of a message whose rest has not arrived.
-    begun: BytesMut,
-    /// The gathered message, or its beginning, while it is borrowed.
-    gathered: Bytes,
-    /// How many more bytes of a message that is too large have to be skipped.
-    skipped: usize,
+    /// The start of an incomplete message.
+    partial: BytesMut,
+    /// The last reassembled message, or the start of an oversized one.
+    assembled: Bytes,
+    /// The remaining bytes of an oversized message.
+    to_skip: usize,
 }
 
-/// A message that was received.
+/// The result of reading one message.
 #[derive(Debug)]
 pub(crate) enum Received<'a> {
-    /// A message that decodes.
     Message(StreamMessage<'a>),
-    /// A message that does not decode. The next one still may.
+    /// A message that does not decode. The stream remains readable.
     Malformed(DecodeError),
-    /// A message beyond the limit: as much of it as its beginning shows, and how many bytes it has.
+    /// The leading fields and the size of an oversized message.
     TooLarge(StreamMessage<'a>, usize),
 }
 
-/// Where the next message is.
+/// The location of the next message.
 enum Next {
-    /// In place, among the bytes that have arrived.
+    /// A range of the current chunk.
     InPlace(Range<usize>),
-    Gathered,
-    /// Its beginning is gathered. It has this many bytes.
+    Assembled,
+    /// An oversized message of this size, whose start is in `assembled`.
     TooLarge(usize),
 }
 
 impl Deframer {
-    /// Accepts messages of at most `most` bytes.
-    pub(crate) fn new(most: usize) -> Self {
+    /// Creates a deframer for messages of up to `max_bytes`.
+    pub(crate) fn new(max_bytes: usize) -> Self {
         Self {
-            most,
+            max_bytes,
             bytes: Bytes::new(),
             read: 0,
             last: 0..0,
-            begun: BytesMut::new(),
-            gathered: Bytes::new(),
-            skipped: 0,
+            partial: BytesMut::new(),
+            assembled: Bytes::new(),
+            to_skip: 0,
         }
     }
 
-    /// Adds the bytes that have arrived next. Call it only after [`next`](Self::next) has returned `None`.
+    /// Adds the next chunk. Call it only after [`next`](Self::next) has returned `None`.
     pub(crate) fn push(&mut self, bytes: Bytes) {
-        debug_assert!(self.bytes.is_empty(), "the bytes before have been read");
+        debug_assert!(self.bytes.is_empty(), "the previous chunk was not consumed");
         self.bytes = bytes;
     }
 
-    /// Whether the bytes so far end with a message.
+    /// Returns whether the input so far ends at a message boundary.
     pub(crate) fn is_between_messages(&self) -> bool {
-        self.begun.is_empty() && self.bytes.is_empty() && self.skipped == 0
+        self.partial.is_empty() && self.bytes.is_empty() && self.to_skip == 0
     }
 
-    /// Returns the next message, if all of it has arrived. An error ends the stream, because nobody knows where the
-    /// next message begins.
+    /// Returns the next message, if it is complete. An error ends the stream, because the message boundaries are lost.
     #[inline]
     pub(crate) fn next(&mut self) -> Result<Option<Received<'_>>, Status> {
         let Some(next) = self.find()? else {
-            // Lets the reader reuse the memory.
+            // Release the chunk, so that h2 can reuse its buffer.
             self.bytes = Bytes::new();
-            self.gathered = Bytes::new();
+            self.assembled = Bytes::new();
             self.read = 0;
             self.last = 0..0;
             return Ok(None);
@@ -194,92 +189,97 @@ impl Deframer {
                 self.last = range.clone();
                 decode(&self.bytes[range], &self.bytes)
             }
-            Next::Gathered => {
+            Next::Assembled => {
                 self.last = 0..0;
-                decode(&self.gathered, &self.gathered)
+                decode(&self.assembled, &self.assembled)
             }
             Next::TooLarge(len) => {
-                let beginning = StreamMessage::decode_beginning(&self.gathered);
+                let beginning = StreamMessage::decode_truncated(&self.assembled);
                 Received::TooLarge(beginning, len)
             }
         }))
     }
 
-    /// The last message that [`next`](Self::next) returned whole, encoded.
+    /// Returns the encoding of the last complete message from [`next`](Self::next).
     pub(crate) fn last(&self) -> &[u8] {
-        match self.last.is_empty() {
-            true => &self.gathered,
-            false => &self.bytes[self.last.clone()],
+        if self.last.is_empty() {
+            &self.assembled
+        } else {
+            &self.bytes[self.last.clone()]
         }
     }
 
-    /// How many bytes of memory it holds.
+    /// Returns the number of buffered bytes.
     #[cfg(feature = "_fuzz")]
     pub(crate) fn memory(&self) -> usize {
-        self.bytes.len() + self.begun.capacity() + self.gathered.len()
+        self.bytes.len() + self.partial.capacity() + self.assembled.len()
     }
 
     #[inline]
     fn find(&mut self) -> Result<Option<Next>, Status> {
-        if self.skipped > 0 {
-            let skipped = self.skipped.min(self.bytes.len() - self.read);
-            self.read += skipped;
-            self.skipped -= skipped;
+        if self.to_skip > 0 {
+            let to_skip = self.to_skip.min(self.bytes.len() - self.read);
+            self.read += to_skip;
+            self.to_skip -= to_skip;
         }
         let rest = &self.bytes[self.read..];
         if rest.is_empty() {
             return Ok(None);
         }
-        if self.begun.is_empty() && rest.len() >= PREFIX {
+        if self.partial.is_empty() && rest.len() >= PREFIX {
             let len = length(rest)?;
-            if len <= self.most && len <= rest.len() - PREFIX {
+            if len <= self.max_bytes && len <= rest.len() - PREFIX {
                 let begin = self.read + PREFIX;
                 self.read = begin + len;
                 return Ok(Some(Next::InPlace(begin..self.read)));
             }
         }
-        self.find_begun()
+        self.find_partial()
     }
 
-    /// Continues with a message that arrives in pieces or is too large.
+    /// Handles a message that spans chunks or is oversized.
     #[cold]
-    fn find_begun(&mut self) -> Result<Option<Next>, Status> {
-        if !self.gather(PREFIX) {
+    fn find_partial(&mut self) -> Result<Option<Next>, Status> {
+        if !self.fill_partial(PREFIX) {
             return Ok(None);
         }
-        let len = length(&self.begun)?;
-        if len > self.most {
-            let gist = len.min(GIST);
-            if !self.gather(PREFIX + gist) {
+        let len = length(&self.partial)?;
+        if len > self.max_bytes {
+            let peeked = len.min(OVERSIZED_PEEK_BYTES);
+            if !self.fill_partial(PREFIX + peeked) {
                 return Ok(None);
             }
-            self.skipped = len - gist;
-            self.gathered = self.begun.split().freeze().slice(PREFIX..);
+            self.to_skip = len - peeked;
+            self.assembled = self.partial.split().freeze().slice(PREFIX..);
             return Ok(Some(Next::TooLarge(len)));
         }
         let whole = PREFIX + len;
-        self.begun
-            .reserve(whole.min(AHEAD).saturating_sub(self.begun.len()));
-        if !self.gather(whole) {
+        self.partial.reserve(
+            whole
+                .min(MAX_PREALLOCATED_BYTES)
+                .saturating_sub(self.partial.len()),
+        );
+        if !self.fill_partial(whole) {
             return Ok(None);
         }
-        // Later messages are gathered in the same memory, unless it is large.
-        let gathered = match whole > KEPT {
-            true => std::mem::take(&mut self.begun),
-            false => self.begun.split(),
+        // Reuse the buffer unless it is large.
+        let assembled = if whole > MAX_RETAINED_BYTES {
+            std::mem::take(&mut self.partial)
+        } else {
+            self.partial.split()
         };
-        self.gathered = gathered.freeze().slice(PREFIX..);
-        Ok(Some(Next::Gathered))
+        self.assembled = assembled.freeze().slice(PREFIX..);
+        Ok(Some(Next::Assembled))
     }
 
-    /// Gathers up to `len` bytes of the message that has begun. Returns whether all have arrived.
-    fn gather(&mut self, len: usize) -> bool {
-        let missing = len.saturating_sub(self.begun.len());
+    /// Fills `partial` up to `len` bytes. Returns whether it has reached that length.
+    fn fill_partial(&mut self, len: usize) -> bool {
+        let missing = len.saturating_sub(self.partial.len());
         let rest = &self.bytes[self.read..];
-        let piece = &rest[..missing.min(rest.len())];
-        self.begun.put(piece);
-        self.read += piece.len();
-        self.begun.len() >= len
+        let chunk = &rest[..missing.min(rest.len())];
+        self.partial.put(chunk);
+        self.read += chunk.len();
+        self.partial.len() >= len
     }
 }
 
@@ -313,9 +313,9 @@ mod tests {
     use super::*;
     use crate::wire::encode::{Head, MethodName};
 
-    const MOST: usize = 2000;
+    const MAX_BYTES: usize = 2000;
 
-    /// A message with `bytes` of payload, in its frame.
+    /// Returns a length-prefixed message with `bytes` of payload.
     fn framed(number: u64, bytes: usize) -> Bytes {
         let head = Head {
             number,
@@ -326,22 +326,22 @@ mod tests {
         Bytes::copy_from_slice(frame.as_slice())
     }
 
-    /// What a message tells of itself: its number and method, and why it is not taken.
-    type Told = (u64, Vec<u8>, Option<usize>);
+    /// A message's number and method, and its size if it is oversized.
+    type Summary = (u64, Vec<u8>, Option<usize>);
 
-    /// What comes out of `bytes` that come in pieces of `piece` bytes; none of a message that cannot be read.
-    fn received(bytes: &[u8], piece: usize) -> Vec<Option<Told>> {
-        let mut deframer = Deframer::new(MOST);
+    /// Deframes `bytes` in chunks of the given size. A malformed message yields `None`.
+    fn received(bytes: &[u8], chunk: usize) -> Vec<Option<Summary>> {
+        let mut deframer = Deframer::new(MAX_BYTES);
         let mut received = Vec::new();
-        for piece in bytes.chunks(piece) {
-            deframer.push(Bytes::copy_from_slice(piece));
+        for chunk in bytes.chunks(chunk) {
+            deframer.push(Bytes::copy_from_slice(chunk));
             while let Some(next) = deframer.next().expect("it is not compressed") {
-                let told = |message: &StreamMessage<'_>, len| {
+                let summary = |message: &StreamMessage<'_>, len| {
                     Some((message.number(), message.method().to_vec(), len))
                 };
                 received.push(match next {
-                    Received::Message(message) => told(&message, None),
-                    Received::TooLarge(message, len) => told(&message, Some(len)),
+                    Received::Message(message) => summary(&message, None),
+                    Received::TooLarge(message, len) => summary(&message, Some(len)),
                     Received::Malformed(_) => None,
                 });
             }
@@ -350,65 +350,65 @@ mod tests {
         received
     }
 
-    fn told(number: u64) -> Option<Told> {
+    fn summary(number: u64) -> Option<Summary> {
         Some((number, b"p.S.M".to_vec(), None))
     }
 
     #[test]
-    fn messages_are_the_same_however_their_bytes_are_cut() {
+    fn chunking_does_not_affect_messages() {
         let frames = [framed(1, 3), framed(2, 0), framed(3, 1500), framed(4, 1)].concat();
-        for piece in 1..=frames.len() {
-            assert_eq!(received(&frames, piece), [1, 2, 3, 4].map(told));
+        for chunk in 1..=frames.len() {
+            assert_eq!(received(&frames, chunk), [1, 2, 3, 4].map(summary));
         }
     }
 
     #[test]
-    fn a_message_that_is_too_large_is_told_of_and_the_next_one_is_read() {
+    fn oversized_message_is_reported_and_skipped() {
         let frames = [framed(1, 3), framed(2, 9000), framed(3, 3)].concat();
         let len = framed(2, 9000).len() - PREFIX;
-        for piece in [1, 5, 6, 100, 1029, 4096, frames.len()] {
+        for chunk in [1, 5, 6, 100, 1029, 4096, frames.len()] {
             let large = Some((2, b"p.S.M".to_vec(), Some(len)));
-            assert_eq!(received(&frames, piece), [told(1), large, told(3)]);
+            assert_eq!(received(&frames, chunk), [summary(1), large, summary(3)]);
         }
     }
 
     #[test]
-    fn a_message_that_is_too_large_and_says_nothing_is_of_number_0() {
+    fn oversized_garbage_has_call_number_zero() {
         let mut frame = BytesMut::new();
         frame.put_u8(0);
         frame.put_u32(5000);
         frame.put_bytes(0xff, 5000);
-        let told = Some((0, Vec::new(), Some(5000)));
-        assert_eq!(received(&frame, 777), [told]);
+        let summary = Some((0, Vec::new(), Some(5000)));
+        assert_eq!(received(&frame, 777), [summary]);
     }
 
     #[test]
-    fn a_message_that_cannot_be_read_does_not_hide_the_next_one() {
+    fn malformed_message_is_skipped() {
         let frames = [&[0, 0, 0, 0, 3, 0xff, 0xff, 0xff][..], &framed(2, 0)].concat();
-        assert_eq!(received(&frames, 4), [None, told(2)]);
+        assert_eq!(received(&frames, 4), [None, summary(2)]);
     }
 
     #[test]
-    fn what_is_no_frame_or_is_compressed_ends_the_stream() {
+    fn unexpected_compression_flag_ends_stream() {
         for flag in [1, 2, 255] {
-            let mut deframer = Deframer::new(MOST);
+            let mut deframer = Deframer::new(MAX_BYTES);
             deframer.push(Bytes::from(vec![flag, 0, 0, 0, 0]));
             deframer.next().expect_err("it is not taken");
         }
     }
 
     #[test]
-    fn what_is_announced_takes_no_memory_before_it_comes() {
+    fn preallocation_is_bounded() {
         let mut deframer = Deframer::new(usize::MAX);
         deframer.push(Bytes::from_static(&[0, 0xff, 0xff, 0xff, 0xff, 1]));
         assert!(deframer.next().expect("it is a beginning").is_none());
-        assert!(deframer.begun.capacity() < 2 * AHEAD);
+        assert!(deframer.partial.capacity() < 2 * MAX_PREALLOCATED_BYTES);
         assert!(!deframer.is_between_messages());
     }
 
     #[test]
-    fn bytes_that_are_looked_at_are_not_kept() {
-        let mut deframer = Deframer::new(MOST);
+    fn consumed_chunk_is_released() {
+        let mut deframer = Deframer::new(MAX_BYTES);
         let bytes = framed(1, 3);
         deframer.push(bytes.clone());
         while deframer.next().expect("it is a message").is_some() {}

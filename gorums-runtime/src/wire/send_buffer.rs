@@ -1,4 +1,4 @@
-//! Messages that wait to be sent.
+//! The storage of a send queue, and the batches taken from it.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -8,69 +8,68 @@ use super::buffer::{Frame, PREFIX};
 use super::ids::{CallNumber, HashCallNumber};
 use crate::rpc::Receipt;
 
-/// The most bytes that HTTP/2 gets at once, unless one message has more. With a frame for each message, each would be
-/// flushed on its own.
-const BURST: usize = 64 * 1024;
+/// The limit on a batch, unless a single message is larger. Without batching, h2 would flush each message separately.
+const MAX_BATCH_BYTES: usize = 64 * 1024;
 
 /// The initial capacity for small messages, in bytes.
-const PLACE: usize = 2 * Frame::SMALL;
+const INITIAL_CAPACITY_BYTES: usize = 2 * Frame::SMALL;
 
-/// The tag of the field for padding.
-const PADDING: u32 = 15;
+/// The protobuf tag of the padding field.
+const PADDING_TAG: u32 = 15;
 
-/// The most numbers, and receipts, for which memory is kept between bursts.
-const KEPT: usize = 1024;
+/// The capacity that the bookkeeping queues keep when they become empty.
+const MAX_RETAINED_ENTRIES: usize = 1024;
 
 /// The outgoing messages of one peer, in send order.
 ///
-/// Small messages that follow each other share a piece of memory, which is sent as it is. Callers and the stream's task take
-/// turns with all this, and the fewer cache lines it has, the faster they are.
+/// Consecutive small messages are stored contiguously and sent without another copy. Callers and the stream's task both
+/// access this state, so it should span few cache lines.
 #[derive(Debug)]
 pub(super) struct Pending {
-    /// The pieces before the last one, of up to `BURST` bytes, or with one large message.
-    pieces: VecDeque<Bytes>,
-    /// The piece that takes the next small message.
+    /// Finished chunks. Each holds one large message, or small ones up to [`MAX_BATCH_BYTES`].
+    chunks: VecDeque<Bytes>,
+    /// The chunk to which small messages are appended.
     last: BytesMut,
-    /// The length of all pieces.
+    /// The total size of all chunks.
     bytes: usize,
-    /// For each message, the number by which it can be withdrawn, if it can.
+    /// The call number of each message, or `None` if it cannot be cancelled.
     numbers: VecDeque<Option<CallNumber>>,
-    /// The receipts of those that have one, each with how many messages were pushed before that one.
-    receipts: VecDeque<(u64, Receipt)>,
-    /// How many messages have left. With those that are here, it tells how many were pushed.
-    left: u64,
-    /// The numbers of withdrawn messages that may be among them.
-    withdrawn: HashSet<CallNumber, HashCallNumber>,
+    /// The send notifiers, each with the absolute index of its message.
+    notifiers: VecDeque<(u64, Receipt)>,
+    /// The number of messages removed so far, which is the absolute index of the first message.
+    removed: u64,
+    /// The cancelled calls. Their messages are removed lazily.
+    cancelled: HashSet<CallNumber, HashCallNumber>,
 }
 
 /// Messages that are sent together.
 #[derive(Debug, Default)]
 pub(crate) struct Burst {
-    pieces: Vec<Bytes>,
-    receipts: Vec<Receipt>,
-    /// How many bytes to send at least.
-    least: usize,
+    chunks: Vec<Bytes>,
+    notifiers: Vec<Receipt>,
+    /// The size to which the batch is padded.
+    min_bytes: usize,
 }
 
 impl Pending {
     pub(super) fn new() -> Self {
         Self {
-            pieces: VecDeque::new(),
-            last: BytesMut::with_capacity(PLACE),
+            chunks: VecDeque::new(),
+            last: BytesMut::with_capacity(INITIAL_CAPACITY_BYTES),
             bytes: 0,
             numbers: VecDeque::new(),
-            receipts: VecDeque::new(),
-            left: 0,
-            withdrawn: HashSet::default(),
+            notifiers: VecDeque::new(),
+            removed: 0,
+            cancelled: HashSet::default(),
         }
     }
 
-    /// The number of messages.
+    /// Returns the number of messages.
     pub(super) fn len(&self) -> usize {
         self.numbers.len()
     }
 
-    /// The total size of the messages in bytes.
+    /// Returns the total size of the messages.
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
@@ -80,136 +79,136 @@ impl Pending {
         &mut self,
         frame: &Frame,
         number: Option<CallNumber>,
-        receipt: Option<Receipt>,
+        notifier: Option<Receipt>,
     ) {
-        self.add(frame.as_slice(), || frame.share(), number, receipt);
+        self.add(frame.as_slice(), || frame.share(), number, notifier);
     }
 
-    /// Adds the message `bytes`, which `share` gives as a handle to its memory.
+    /// Appends a message. A small one is copied from `bytes`, and a large one is obtained from `share`.
     #[inline]
     fn add(
         &mut self,
         bytes: &[u8],
         share: impl FnOnce() -> Bytes,
         number: Option<CallNumber>,
-        receipt: Option<Receipt>,
+        notifier: Option<Receipt>,
     ) {
-        if let Some(receipt) = receipt {
-            let before = self.left + self.numbers.len() as u64;
-            self.receipts.push_back((before, receipt));
+        if let Some(notifier) = notifier {
+            let before = self.removed + self.numbers.len() as u64;
+            self.notifiers.push_back((before, notifier));
         }
         self.numbers.push_back(number);
         self.bytes += bytes.len();
         let is_small = bytes.len() <= Frame::SMALL;
-        if !is_small || self.last.len() + bytes.len() > BURST {
-            self.end_piece();
+        if !is_small || self.last.len() + bytes.len() > MAX_BATCH_BYTES {
+            self.finish_chunk();
         }
-        match is_small {
-            true => self.last.extend_from_slice(bytes),
-            false => self.pieces.push_back(share()),
+        if is_small {
+            self.last.extend_from_slice(bytes)
+        } else {
+            self.chunks.push_back(share())
         }
     }
 
-    /// Lets the next small message begin another piece.
-    fn end_piece(&mut self) {
+    /// Finishes the current chunk of small messages.
+    fn finish_chunk(&mut self) {
         if !self.last.is_empty() {
-            self.pieces.push_back(self.last.split().freeze());
+            self.chunks.push_back(self.last.split().freeze());
         }
     }
 
-    /// Takes the messages of the next burst, without those that were withdrawn or are late.
+    /// Moves the next messages into `batch`, skipping cancelled and expired ones.
     #[inline]
-    pub(super) fn take(&mut self, burst: &mut Burst) {
-        if self.bytes <= BURST && self.withdrawn.is_empty() && self.receipts.is_empty() {
-            self.end_piece();
-            burst.pieces.extend(self.pieces.drain(..));
-            self.left += self.numbers.len() as u64;
+    pub(super) fn take(&mut self, batch: &mut Burst) {
+        if self.bytes <= MAX_BATCH_BYTES && self.cancelled.is_empty() && self.notifiers.is_empty() {
+            self.finish_chunk();
+            batch.chunks.extend(self.chunks.drain(..));
+            self.removed += self.numbers.len() as u64;
             self.numbers.clear();
             self.bytes = 0;
         } else {
-            self.take_one_by_one(burst);
+            self.take_one_by_one(batch);
         }
         if self.numbers.is_empty() {
-            self.withdrawn.clear();
-            self.numbers.shrink_to(KEPT);
-            self.receipts.shrink_to(KEPT);
+            self.cancelled.clear();
+            self.numbers.shrink_to(MAX_RETAINED_ENTRIES);
+            self.notifiers.shrink_to(MAX_RETAINED_ENTRIES);
         }
     }
 
-    /// The same, where only some messages are taken.
-    fn take_one_by_one(&mut self, burst: &mut Burst) {
+    /// The slow path of [`take`](Self::take), which inspects each message.
+    fn take_one_by_one(&mut self, batch: &mut Burst) {
         let mut bytes = 0;
         while let Some(len) = self.next_len()
-            && (bytes == 0 || bytes + len <= BURST)
-            && let Some((message, number, receipt)) = self.pop()
+            && (bytes == 0 || bytes + len <= MAX_BATCH_BYTES)
+            && let Some((message, number, notifier)) = self.pop()
         {
             bytes += len;
-            let is_late = receipt.as_ref().is_some_and(Receipt::is_late);
-            if !is_late && !self.is_withdrawn(number) {
-                burst.pieces.push(message);
-                burst.receipts.extend(receipt);
+            let is_late = notifier.as_ref().is_some_and(Receipt::is_late);
+            if !is_late && !self.is_cancelled(number) {
+                batch.chunks.push(message);
+                batch.notifiers.extend(notifier);
             }
         }
     }
 
-    /// The length of the first message.
+    /// Returns the size of the first message.
     fn next_len(&mut self) -> Option<usize> {
-        if self.pieces.is_empty() {
-            self.end_piece();
+        if self.chunks.is_empty() {
+            self.finish_chunk();
         }
-        let piece = self.pieces.front()?;
-        let len = piece.get(1..PREFIX)?.try_into().map(u32::from_be_bytes);
-        Some(piece.len().min(PREFIX + len.ok()? as usize))
+        let chunk = self.chunks.front()?;
+        let len = chunk.get(1..PREFIX)?.try_into().map(u32::from_be_bytes);
+        Some(chunk.len().min(PREFIX + len.ok()? as usize))
     }
 
     /// Removes the first message.
     fn pop(&mut self) -> Option<(Bytes, Option<CallNumber>, Option<Receipt>)> {
         let len = self.next_len()?;
-        let piece = self.pieces.front_mut()?;
-        let message = piece.split_to(len);
-        if piece.is_empty() {
-            self.pieces.pop_front();
+        let chunk = self.chunks.front_mut()?;
+        let message = chunk.split_to(len);
+        if chunk.is_empty() {
+            self.chunks.pop_front();
         }
         self.bytes -= len;
-        let left = self.left;
-        self.left += 1;
-        let has_receipt = self
-            .receipts
+        let removed = self.removed;
+        self.removed += 1;
+        let has_notifier = self
+            .notifiers
             .front()
-            .is_some_and(|(before, _)| *before == left);
-        let receipt = has_receipt.then(|| self.receipts.pop_front()).flatten();
+            .is_some_and(|(before, _)| *before == removed);
+        let notifier = has_notifier.then(|| self.notifiers.pop_front()).flatten();
         let number = self.numbers.pop_front().flatten();
-        Some((message, number, receipt.map(|(_, receipt)| receipt)))
+        Some((message, number, notifier.map(|(_, notifier)| notifier)))
     }
 
-    fn is_withdrawn(&self, number: Option<CallNumber>) -> bool {
-        number.is_some_and(|number| self.withdrawn.contains(&number))
+    fn is_cancelled(&self, number: Option<CallNumber>) -> bool {
+        number.is_some_and(|number| self.cancelled.contains(&number))
     }
 
-    /// Withdraws the message with this number, if it is here.
+    /// Cancels the message with this number, if it is still queued.
     pub(super) fn withdraw(&mut self, number: CallNumber) {
         if !self.numbers.is_empty() {
-            self.withdrawn.insert(number);
+            self.cancelled.insert(number);
             // Bounds the set: most of these numbers may belong to messages that have been sent.
-            if self.withdrawn.len() > self.numbers.len() {
+            if self.cancelled.len() > self.numbers.len() {
                 self.purge();
             }
         }
     }
 
-    /// Removes the messages that were withdrawn, if these may be at least half of all. Thus not every message that
-    /// finds no room causes a search of the full queue.
+    /// Purges cancelled messages if they may make up half of the buffer. The threshold amortises the cost of the scan.
     pub(super) fn make_room(&mut self) {
-        if !self.withdrawn.is_empty() && 2 * self.withdrawn.len() >= self.numbers.len() {
+        if !self.cancelled.is_empty() && 2 * self.cancelled.len() >= self.numbers.len() {
             self.purge();
         }
     }
 
     fn purge(&mut self) {
         let mut before = std::mem::replace(self, Self::new());
-        while let Some((message, number, receipt)) = before.pop() {
-            if !before.is_withdrawn(number) {
-                self.add(&message, || message.clone(), number, receipt);
+        while let Some((message, number, notifier)) = before.pop() {
+            if !before.is_cancelled(number) {
+                self.add(&message, || message.clone(), number, notifier);
             }
         }
     }
@@ -217,58 +216,57 @@ impl Pending {
     /// Removes and returns the control messages, which are those without a number.
     pub(super) fn split_off_control(&mut self) -> Self {
         let (mut before, mut control) = (std::mem::replace(self, Self::new()), Self::new());
-        while let Some((message, number, receipt)) = before.pop() {
+        while let Some((message, number, notifier)) = before.pop() {
             let target = if number.is_some() {
                 &mut *self
             } else {
                 &mut control
             };
-            target.add(&message, || message.clone(), number, receipt);
+            target.add(&message, || message.clone(), number, notifier);
         }
-        self.withdrawn = before.withdrawn;
+        self.cancelled = before.cancelled;
         control
     }
 
-    /// The numbers of the messages that can be withdrawn.
+    /// Returns the call numbers of the queued messages.
     pub(super) fn numbers(&self) -> impl Iterator<Item = CallNumber> {
         self.numbers.iter().copied().flatten()
     }
 
-    /// Removes all messages. Returns their receipts.
+    /// Removes all messages and returns their notifiers.
     pub(super) fn clear(&mut self) -> Vec<Receipt> {
         let all = std::mem::replace(self, Self::new());
-        all.receipts.into_iter().map(|(_, it)| it).collect()
+        all.notifiers.into_iter().map(|(_, it)| it).collect()
     }
 }
 
 impl Burst {
-    /// Makes the burst at least `least` bytes long, with padding in its last message.
-    pub(crate) fn pad(&mut self, least: usize) {
-        self.least = least;
+    /// Requests that the last message be padded until the batch has at least `min_bytes`.
+    pub(crate) fn pad(&mut self, min_bytes: usize) {
+        self.min_bytes = min_bytes;
     }
 
-    /// Signs the receipts and empties the burst. Returns its bytes.
+    /// Completes the notifiers, empties the batch and returns its bytes.
     pub(crate) fn send(&mut self) -> Bytes {
-        for receipt in self.receipts.drain(..) {
-            receipt.sign(Ok(()));
+        for notifier in self.notifiers.drain(..) {
+            notifier.sign(Ok(()));
         }
-        self.receipts.shrink_to(KEPT);
-        let bytes = match &self.pieces[..] {
-            [_] => self.pieces.pop().unwrap_or_default(),
-            pieces => pieces.concat().into(),
+        self.notifiers.shrink_to(MAX_RETAINED_ENTRIES);
+        let bytes = match &self.chunks[..] {
+            [_] => self.chunks.pop().unwrap_or_default(),
+            chunks => chunks.concat().into(),
         };
-        self.pieces.clear();
-        match std::mem::take(&mut self.least) {
-            least if bytes.len() < least && !bytes.is_empty() => padded(&bytes, least),
+        self.chunks.clear();
+        match std::mem::take(&mut self.min_bytes) {
+            min_bytes if bytes.len() < min_bytes && !bytes.is_empty() => padded(&bytes, min_bytes),
             _ => bytes,
         }
     }
 }
 
-/// The messages in `bytes`, the last with a further field that makes them at least `least` bytes long. Receivers skip
-/// fields that they do not know.
+/// Pads `bytes` to at least `min_bytes` by adding an unknown field, which receivers skip, to the last message.
 #[cold]
-fn padded(bytes: &[u8], least: usize) -> Bytes {
+fn padded(bytes: &[u8], min_bytes: usize) -> Bytes {
     let mut last = 0;
     let len = loop {
         let [_, a, b, c, d, ..] = bytes[last..] else {
@@ -281,9 +279,9 @@ fn padded(bytes: &[u8], least: usize) -> Bytes {
         }
         last = next;
     };
-    let padding = vec![0; least - bytes.len()];
+    let padding = vec![0; min_bytes - bytes.len()];
     let mut field = Vec::with_capacity(padding.len() + PREFIX);
-    prost::encoding::bytes::encode(PADDING, &padding, &mut field);
+    prost::encoding::bytes::encode(PADDING_TAG, &padding, &mut field);
     let mut padded = [bytes, &field].concat();
     let len = len + field.len() as u32;
     padded[last + 1..last + PREFIX].copy_from_slice(&len.to_be_bytes());
@@ -303,19 +301,19 @@ mod tests {
         Frame::received(text.as_bytes())
     }
 
-    fn push(pending: &mut Pending, text: &str) {
-        pending.push(&frame(text), None, None);
+    fn push(buffer: &mut Pending, text: &str) {
+        buffer.push(&frame(text), None, None);
     }
 
     fn id(number: u64) -> CallNumber {
         CallNumber::received(number).expect("it is not 0")
     }
 
-    /// The texts of the next burst.
-    fn sent(pending: &mut Pending) -> Vec<String> {
-        let mut burst = Burst::default();
-        pending.take(&mut burst);
-        let (bytes, mut texts) = (burst.send(), Vec::new());
+    /// Takes a batch and returns its messages as text.
+    fn sent(buffer: &mut Pending) -> Vec<String> {
+        let mut batch = Burst::default();
+        buffer.take(&mut batch);
+        let (bytes, mut texts) = (batch.send(), Vec::new());
         let mut rest = &bytes[..];
         while let [0, a, b, c, d, after @ ..] = rest {
             let (text, next) = after.split_at(u32::from_be_bytes([*a, *b, *c, *d]) as usize);
@@ -327,148 +325,148 @@ mod tests {
     }
 
     #[test]
-    fn messages_are_sent_in_their_order_whatever_their_size() {
-        let mut pending = Pending::new();
+    fn small_and_large_messages_keep_their_order() {
+        let mut buffer = Pending::new();
         let texts = ["a".repeat(20), "b".repeat(LARGE), "c".repeat(30)];
         for text in &texts {
-            push(&mut pending, text);
+            push(&mut buffer, text);
         }
         let bytes = 3 * PREFIX + 50 + LARGE;
-        assert_eq!((pending.len(), pending.bytes()), (3, bytes));
-        assert_eq!(sent(&mut pending), texts);
-        assert_eq!((pending.len(), pending.bytes()), (0, 0));
+        assert_eq!((buffer.len(), buffer.bytes()), (3, bytes));
+        assert_eq!(sent(&mut buffer), texts);
+        assert_eq!((buffer.len(), buffer.bytes()), (0, 0));
     }
 
     #[test]
-    fn a_burst_has_as_many_messages_as_fit_but_one_at_least() {
-        let mut pending = Pending::new();
-        let rest = BURST - 2 * PREFIX;
-        let texts = [2 * BURST, rest - 10, 10, rest - 10, 11].map(|len| "a".repeat(len));
+    fn batch_is_bounded_but_never_empty() {
+        let mut buffer = Pending::new();
+        let rest = MAX_BATCH_BYTES - 2 * PREFIX;
+        let texts = [2 * MAX_BATCH_BYTES, rest - 10, 10, rest - 10, 11].map(|len| "a".repeat(len));
         for text in &texts {
-            push(&mut pending, text);
+            push(&mut buffer, text);
         }
-        assert_eq!(sent(&mut pending), texts[..1]);
-        assert_eq!(sent(&mut pending), texts[1..3]);
-        assert_eq!(sent(&mut pending), texts[3..4]);
-        assert_eq!(sent(&mut pending), texts[4..]);
+        assert_eq!(sent(&mut buffer), texts[..1]);
+        assert_eq!(sent(&mut buffer), texts[1..3]);
+        assert_eq!(sent(&mut buffer), texts[3..4]);
+        assert_eq!(sent(&mut buffer), texts[4..]);
     }
 
-    /// Every operation in a random order, beside a list of all messages.
+    /// Compares random operations with a simple model.
     #[test]
-    fn each_message_is_sent_once_in_order_or_withdrawn() {
+    fn each_message_is_sent_once_in_order_or_cancelled() {
         let mut random = fastrand::Rng::with_seed(1);
-        let (mut pending, mut model) = (Pending::new(), VecDeque::new());
+        let (mut buffer, mut model) = (Pending::new(), VecDeque::new());
         for number in 1..20_000 {
             match random.usize(..16) {
                 0..12 => {
-                    let most = [10, 100, Frame::SMALL, LARGE][random.usize(..4)];
-                    let text = "a".repeat(random.usize(..most));
-                    let receipt = (random.usize(..8) == 0).then(|| Receipt::new().0);
-                    pending.push(&frame(&text), Some(id(number)), receipt);
+                    let max_len = [10, 100, Frame::SMALL, LARGE][random.usize(..4)];
+                    let text = "a".repeat(random.usize(..max_len));
+                    let notifier = (random.usize(..8) == 0).then(|| Receipt::new().0);
+                    buffer.push(&frame(&text), Some(id(number)), notifier);
                     model.push_back((number, text));
                 }
                 12 if !model.is_empty() => {
-                    let (withdrawn, _) = model.remove(random.usize(..model.len())).expect("one");
-                    pending.withdraw(id(withdrawn));
+                    let (cancelled, _) = model.remove(random.usize(..model.len())).expect("one");
+                    buffer.withdraw(id(cancelled));
                 }
-                13 => pending.make_room(),
+                13 => buffer.make_room(),
                 _ => {
-                    let texts = sent(&mut pending);
-                    let burst: Vec<_> = model.drain(..texts.len()).map(|(_, text)| text).collect();
-                    assert_eq!(texts, burst);
+                    let texts = sent(&mut buffer);
+                    let batch: Vec<_> = model.drain(..texts.len()).map(|(_, text)| text).collect();
+                    assert_eq!(texts, batch);
                     let len: usize = texts.iter().map(|text| PREFIX + text.len()).sum();
-                    assert!(len <= BURST);
+                    assert!(len <= MAX_BATCH_BYTES);
                 }
             }
-            assert!(pending.len() >= model.len());
-            let all = pending.pieces.iter().map(Bytes::len).sum::<usize>() + pending.last.len();
-            assert_eq!(pending.bytes(), all);
+            assert!(buffer.len() >= model.len());
+            let all = buffer.chunks.iter().map(Bytes::len).sum::<usize>() + buffer.last.len();
+            assert_eq!(buffer.bytes(), all);
         }
     }
 
     #[test]
-    fn what_is_withdrawn_is_neither_sent_nor_kept() {
-        let mut pending = Pending::new();
+    fn cancelled_messages_are_dropped() {
+        let mut buffer = Pending::new();
         let large = "b".repeat(LARGE);
         let texts = ["a", &large, "c", "d", &large, "e"];
         for (number, text) in (1..).zip(texts) {
-            let (receipt, _) = Receipt::new();
-            pending.push(&frame(text), Some(id(number)), Some(receipt));
+            let (notifier, _) = Receipt::new();
+            buffer.push(&frame(text), Some(id(number)), Some(notifier));
         }
         for number in [2, 4, 7] {
-            pending.withdraw(id(number));
+            buffer.withdraw(id(number));
         }
-        pending.make_room();
+        buffer.make_room();
         let bytes = 4 * PREFIX + 3 + LARGE;
-        assert_eq!((pending.len(), pending.bytes()), (4, bytes));
+        assert_eq!((buffer.len(), buffer.bytes()), (4, bytes));
         for number in [1, 5] {
-            pending.withdraw(id(number));
+            buffer.withdraw(id(number));
         }
-        assert_eq!(sent(&mut pending), ["c", "e"]);
-        assert_eq!((pending.len(), pending.bytes()), (0, 0));
+        assert_eq!(sent(&mut buffer), ["c", "e"]);
+        assert_eq!((buffer.len(), buffer.bytes()), (0, 0));
     }
 
     #[test]
-    fn a_one_way_message_that_is_withdrawn_is_not_sent_and_others_are() {
-        let mut pending = Pending::new();
-        let receipts = [1, 2].map(|number| {
-            let (receipt, taken) = Receipt::new();
-            pending.push(&frame("abc"), Some(id(number)), Some(receipt));
+    fn cancelled_one_way_message_is_not_sent() {
+        let mut buffer = Pending::new();
+        let notifiers = [1, 2].map(|number| {
+            let (notifier, taken) = Receipt::new();
+            buffer.push(&frame("abc"), Some(id(number)), Some(notifier));
             taken
         });
-        pending.withdraw(id(1));
-        assert_eq!(sent(&mut pending), ["abc"]);
-        let [withdrawn, other] = receipts.map(tokio::sync::oneshot::Receiver::blocking_recv);
-        withdrawn.expect_err("it was not sent");
+        buffer.withdraw(id(1));
+        assert_eq!(sent(&mut buffer), ["abc"]);
+        let [cancelled, other] = notifiers.map(tokio::sync::oneshot::Receiver::blocking_recv);
+        cancelled.expect_err("it was not sent");
         other.expect("it was sent").expect("nothing has failed");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_one_way_message_that_is_late_is_not_sent() {
-        let mut pending = Pending::new();
+    async fn expired_one_way_message_is_not_sent() {
+        let mut buffer = Pending::new();
         for (text, timeout) in [("a", 1), ("b", 2)] {
             let deadline = Deadline::after(Some(Duration::from_millis(timeout)));
-            let (receipt, _) = Receipt::until(deadline);
-            pending.push(&frame(text), None, Some(receipt));
+            let (notifier, _) = Receipt::until(deadline);
+            buffer.push(&frame(text), None, Some(notifier));
         }
         tokio::time::advance(Duration::from_millis(1)).await;
-        assert_eq!(sent(&mut pending), ["b"]);
+        assert_eq!(sent(&mut buffer), ["b"]);
     }
 
     #[test]
-    fn the_numbers_of_messages_that_are_sent_already_are_not_kept_for_ever() {
-        let mut pending = Pending::new();
-        push(&mut pending, "a");
+    fn cancellation_set_is_bounded() {
+        let mut buffer = Pending::new();
+        push(&mut buffer, "a");
         for number in 1..1000 {
-            pending.withdraw(id(number));
+            buffer.withdraw(id(number));
         }
-        assert!(pending.withdrawn.len() <= pending.len());
-        assert_eq!(sent(&mut pending), ["a"]);
-        pending.withdraw(id(1));
-        assert!(pending.withdrawn.is_empty());
+        assert!(buffer.cancelled.len() <= buffer.len());
+        assert_eq!(sent(&mut buffer), ["a"]);
+        buffer.withdraw(id(1));
+        assert!(buffer.cancelled.is_empty());
     }
 
     #[test]
-    fn memory_is_used_again_once_a_burst_is_gone() {
-        let mut pending = Pending::new();
-        for _ in 0..10 * PLACE {
-            push(&mut pending, "message");
-            assert_eq!(sent(&mut pending), ["message"]);
+    fn buffer_is_reused_between_batches() {
+        let mut buffer = Pending::new();
+        for _ in 0..10 * INITIAL_CAPACITY_BYTES {
+            push(&mut buffer, "message");
+            assert_eq!(sent(&mut buffer), ["message"]);
         }
-        assert!(pending.last.capacity() <= PLACE);
+        assert!(buffer.last.capacity() <= INITIAL_CAPACITY_BYTES);
     }
 
     #[test]
-    fn little_memory_is_kept_of_many_messages_once_they_are_sent() {
-        let mut pending = Pending::new();
+    fn memory_shrinks_after_draining() {
+        let mut buffer = Pending::new();
         for _ in 0..100_000 {
-            push(&mut pending, &"a".repeat(100));
+            push(&mut buffer, &"a".repeat(100));
         }
-        while pending.len() > 0 {
-            sent(&mut pending);
+        while buffer.len() > 0 {
+            sent(&mut buffer);
         }
-        push(&mut pending, "a");
-        assert!(pending.last.capacity() <= 2 * BURST);
-        assert!(pending.numbers.capacity() <= KEPT);
+        push(&mut buffer, "a");
+        assert!(buffer.last.capacity() <= 2 * MAX_BATCH_BYTES);
+        assert!(buffer.numbers.capacity() <= MAX_RETAINED_ENTRIES);
     }
 }

@@ -9,20 +9,20 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::budget::{Account, Capacity, Gate, Meter};
+use super::budget::{Account, Backpressure, Capacity, UsageReporter};
 use super::buffer::Frame;
 use super::ids::{CallNumber, StreamNumber, StreamNumbers};
 use super::send_buffer::{Burst, Pending};
 use crate::rpc::Receipt;
 use crate::util::Mutex;
 
-/// What a body takes its bytes from.
+/// A queue from which an HTTP body takes batches.
 pub(crate) trait Bursts: Debug + Send + Sync {
-    /// Takes the next burst of messages for `stream`. Ready with false when it has ended.
+    /// Fills `batch` with the next messages for `stream`. Returns `false` if the stream has ended.
     fn poll_take(
         &self,
         stream: StreamNumber,
-        burst: &mut Burst,
+        batch: &mut Burst,
         cx: &mut Context<'_>,
     ) -> Poll<bool>;
 }
@@ -34,9 +34,9 @@ pub(crate) struct Queue {
     capacity: Capacity,
     streams: StreamNumbers,
     state: Mutex<QueueState>,
-    room: Notify,
-    /// Only in a queue of replies.
-    gate: Option<Arc<Gate>>,
+    capacity_freed: Notify,
+    /// Set only for reply queues.
+    backpressure: Option<Arc<Backpressure>>,
 }
 
 impl Queue {
@@ -46,60 +46,63 @@ impl Queue {
             capacity,
             state: Mutex::new(QueueState::new(streams.next())),
             streams,
-            room: Notify::new(),
-            gate: None,
+            capacity_freed: Notify::new(),
+            backpressure: None,
         }
     }
 
-    /// A queue of replies to a peer whose unread replies `unread` counts.
-    pub(crate) fn of_replies(capacity: Capacity, unread: Arc<Account>) -> Self {
-        let gate = Arc::new(Gate::new(capacity, unread));
+    /// Creates a reply queue that is charged to a peer's `budget`.
+    pub(crate) fn of_replies(capacity: Capacity, budget: Arc<Account>) -> Self {
+        let backpressure = Arc::new(Backpressure::new(capacity, budget));
         let mut queue = Self::new(capacity);
-        queue.state.lock().meter = Some(Meter::new(Arc::clone(&gate)));
-        queue.gate = Some(gate);
+        queue.state.lock().reporter = Some(UsageReporter::new(Arc::clone(&backpressure)));
+        queue.backpressure = Some(backpressure);
         queue
     }
 
-    /// Adds the reply of a call that was admitted while there was room. Returns false, without adding it, if the peer's
-    /// unread replies leave no room for it.
+    /// Queues the reply of an admitted call, even beyond the queue's capacity. Returns `false` and drops the reply if
+    /// it exceeds the peer's budget.
     pub(crate) fn push_reply(&self, frame: &Frame) -> bool {
         let mut state = self.state.lock();
         let (bytes, alone) = (frame.as_slice().len(), state.len() == 0);
-        let has_room = match &self.gate {
-            Some(gate) => bytes <= Frame::SMALL || gate.unread().has_room(bytes, alone),
+        let has_room = match &self.backpressure {
+            Some(backpressure) => {
+                bytes <= Frame::SMALL || backpressure.budget().has_room(bytes, alone)
+            }
             None => true,
         };
         if has_room {
             state.push(frame, None, None);
         }
-        wake_sender(state);
+        wake_writer(state);
         has_room
     }
 
-    /// Ready while there is room for the replies of further calls. If the peer has too many unread replies on other
-    /// streams, there is room once it has read all replies on this one.
+    /// Polls for capacity for the replies of further calls. An empty queue always has capacity, even if other streams
+    /// have exhausted the peer's budget.
     pub(crate) fn poll_room(&self, cx: &mut Context<'_>) -> Poll<()> {
-        let Some(gate) = &self.gate else {
+        let Some(backpressure) = &self.backpressure else {
             return Poll::Ready(());
         };
-        if gate.is_open() {
+        if backpressure.is_open() {
             return Poll::Ready(());
         }
-        gate.wait(cx);
+        backpressure.wait(cx);
         // Any change of the queue after this point wakes the task.
         let state = self.state.lock();
-        if state.len() == 0 || gate.is_open() {
+        if state.len() == 0 || backpressure.is_open() {
             return Poll::Ready(());
         }
         drop(state);
-        // Other streams of the peer may make room, too.
-        match gate.poll_account(cx).is_ready() && gate.is_open() {
-            true => Poll::Ready(()),
-            false => Poll::Pending,
+        // The peer's other streams may also free capacity.
+        if backpressure.poll_budget(cx).is_ready() && backpressure.is_open() {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
         }
     }
 
-    /// Adds a message. Returns false, without adding it, if there is no room for it.
+    /// Queues a message. Returns `false` and drops it if the queue is full.
     pub(crate) fn push(&self, frame: &Frame) -> bool {
         self.push_within(self.capacity, frame)
     }
@@ -109,7 +112,7 @@ impl Queue {
         self.state.lock().push_control(frame, self.capacity);
     }
 
-    /// Adds a message once the queue is at most a quarter full, which leaves room for senders that cannot wait.
+    /// Queues a message once the queue is at most a quarter full, which leaves capacity for senders that cannot wait.
     pub(crate) async fn push_with_patience(&self, mut frame: Frame) {
         let Capacity { messages, bytes } = self.capacity;
         let quarter = Capacity {
@@ -117,12 +120,12 @@ impl Queue {
             bytes: bytes.div_ceil(4),
         };
         loop {
-            let room = self.room.notified();
+            let capacity_freed = self.capacity_freed.notified();
             if self.push_within(quarter, &frame) {
                 return;
             }
             frame = frame.set_aside();
-            room.await;
+            capacity_freed.await;
         }
     }
 
@@ -132,29 +135,29 @@ impl Queue {
         if has_room {
             state.push(frame, None, None);
         }
-        wake_sender(state);
+        wake_writer(state);
         has_room
     }
 
-    /// Adds a one-way message, whether there is room for it or not. Returns whether there was, or `None`, without adding it, if
-    /// the queue is closed.
+    /// Queues a one-way message even if the queue is full, and returns whether it had capacity. Returns `None` and
+    /// drops the message if the queue is closed.
     pub(crate) fn push_one_way(
         &self,
         frame: &Frame,
         number: CallNumber,
-        receipt: Receipt,
+        notifier: Receipt,
     ) -> Option<bool> {
         let mut state = self.state.lock();
         if state.is_closed() {
             return None;
         }
-        let had_room = state.make_room(self.capacity, 0);
-        state.push(frame, Some(number), Some(receipt));
-        wake_sender(state);
-        Some(had_room)
+        let had_capacity = state.make_room(self.capacity, 0);
+        state.push(frame, Some(number), Some(notifier));
+        wake_writer(state);
+        Some(had_capacity)
     }
 
-    /// Removes the one-way message with this number, if it is here.
+    /// Cancels the one-way message with this number, if it is still queued.
     pub(crate) fn withdraw(&self, number: CallNumber) {
         self.state.lock().withdraw(number);
     }
@@ -164,41 +167,41 @@ impl Queue {
         self.state.lock().opened().is_some()
     }
 
-    /// Whether the queue is closed, and all of its messages were taken.
+    /// Returns whether the queue is closed and empty.
     pub(crate) fn is_drained(&self) -> bool {
         let state = self.state.lock();
         state.is_closed() && state.len() == 0
     }
 
-    /// Ends the stream once it has taken the messages that are enqueued.
+    /// Ends the stream after the queued messages.
     pub(crate) fn close(&self) {
         self.state.lock().close();
     }
 
-    /// The stream that takes the messages.
+    /// Returns the number of the current stream.
     pub(crate) fn stream(&self) -> StreamNumber {
         self.state.lock().stream()
     }
 
-    /// Drops the enqueued messages, because the stream has broken. Returns whether somebody waits for one of them to be sent.
+    /// Fails all queued messages with `status`. Returns whether a caller was waiting for any of them.
     pub(crate) fn fail(&self, status: &Status) -> bool {
-        let receipts = self.state.lock().end_stream(self.streams.next());
-        let is_awaited = receipts.iter().any(Receipt::is_awaited);
-        for receipt in receipts {
-            receipt.sign(Err(status.clone()));
+        let notifiers = self.state.lock().end_stream(self.streams.next());
+        let is_awaited = notifiers.iter().any(Receipt::is_awaited);
+        for notifier in notifiers {
+            notifier.sign(Err(status.clone()));
         }
-        self.room.notify_waiters();
+        self.capacity_freed.notify_waiters();
         is_awaited
     }
 }
 
-/// Lets the sender go on with a queue that has changed.
+/// Unlocks the queue, then wakes the task that writes to the stream.
 #[inline]
-fn wake_sender(mut state: MutexGuard<'_, QueueState>) {
-    let sender = state.take_sender();
+fn wake_writer(mut state: MutexGuard<'_, QueueState>) {
+    let writer = state.take_sender();
     drop(state);
-    if let Some(sender) = sender {
-        sender.wake();
+    if let Some(writer) = writer {
+        writer.wake();
     }
 }
 
@@ -206,12 +209,12 @@ impl Bursts for Queue {
     fn poll_take(
         &self,
         stream: StreamNumber,
-        burst: &mut Burst,
+        batch: &mut Burst,
         cx: &mut Context<'_>,
     ) -> Poll<bool> {
-        let taken = ready!(self.state.lock().poll_take(stream, burst, cx));
+        let taken = ready!(self.state.lock().poll_take(stream, batch, cx));
         if taken {
-            self.room.notify_waiters();
+            self.capacity_freed.notify_waiters();
         }
         Poll::Ready(taken)
     }
@@ -220,136 +223,137 @@ impl Bursts for Queue {
 /// The queue length below which a control message is always accepted.
 const MIN_CONTROL_MESSAGES: usize = 4096;
 
-/// The messages that a stream is going to take, as a plain value.
+/// The state of a send queue, without a lock.
 #[derive(Debug)]
 pub(crate) struct QueueState {
-    pending: Pending,
-    /// The stream that takes the messages. The streams to a peer follow each other.
+    buffer: Pending,
+    /// The stream that may take messages. The queue outlives its streams.
     stream: StreamNumber,
-    /// When it first asked for messages.
+    /// The time at which the current stream first polled the queue.
     opened: Option<Instant>,
     /// Whether no more messages will be added.
     closed: bool,
-    sender: Option<Waker>,
-    /// Whether the sender has yielded since the queue was last empty.
+    writer: Option<Waker>,
+    /// Whether the writer has yielded since the queue was last empty.
     yielded: bool,
-    /// Whether the last burst had several messages.
-    crowded: bool,
-    /// Only in a queue of replies.
-    meter: Option<Meter>,
+    /// Whether the last batch had several messages.
+    was_batched: bool,
+    /// Set only for reply queues.
+    reporter: Option<UsageReporter>,
 }
 
 impl QueueState {
     pub(crate) fn new(stream: StreamNumber) -> Self {
         Self {
-            pending: Pending::new(),
+            buffer: Pending::new(),
             stream,
             opened: None,
             closed: false,
-            sender: None,
+            writer: None,
             yielded: false,
-            crowded: false,
-            meter: None,
+            was_batched: false,
+            reporter: None,
         }
     }
 
-    /// The number of messages.
+    /// Returns the number of messages.
     pub(crate) fn len(&self) -> usize {
-        self.pending.len()
+        self.buffer.len()
     }
 
-    /// The total size of the messages in bytes.
+    /// Returns the total size of the messages.
     pub(crate) fn bytes(&self) -> usize {
-        self.pending.bytes()
+        self.buffer.bytes()
     }
 
-    /// The current stream.
+    /// Returns the number of the current stream.
     pub(crate) fn stream(&self) -> StreamNumber {
         self.stream
     }
 
-    /// When the current stream first asked for messages, and could carry requests from then on. `None` before that.
+    /// Returns when the current stream first polled the queue. Nothing can have been sent before that.
     pub(crate) fn opened(&self) -> Option<Instant> {
         self.opened
     }
 
-    /// Whether [`close`](Self::close) was called.
     pub(crate) fn is_closed(&self) -> bool {
         self.closed
     }
 
-    /// Ends the current stream once it has taken the messages that are enqueued.
+    /// Ends the current stream after the queued messages.
     pub(crate) fn close(&mut self) {
         self.closed = true;
         self.wake();
     }
 
-    /// The numbers of the messages that can be withdrawn.
+    /// Returns the call numbers of the queued messages.
     pub(crate) fn numbers(&self) -> impl Iterator<Item = CallNumber> {
-        self.pending.numbers()
+        self.buffer.numbers()
     }
 
     /// Moves the queued requests to the stream `next`, and returns a queue for the current stream. Control messages stay
     /// with the current stream, because they refer to its calls.
     pub(crate) fn hand_over(&mut self, next: StreamNumber) -> Self {
         let current = Self {
-            pending: self.pending.split_off_control(),
+            buffer: self.buffer.split_off_control(),
             ..Self::new(self.stream)
         };
-        self.turn_over(next);
+        self.switch_stream(next);
         current
     }
 
-    /// Makes `next` the stream that takes the messages.
-    fn turn_over(&mut self, next: StreamNumber) {
+    /// Makes `next` the current stream.
+    fn switch_stream(&mut self, next: StreamNumber) {
         self.stream = next;
         self.opened = None;
-        // Lets the sender of the ended stream notice its end.
+        // The old stream's writer must notice that it has ended.
         self.wake();
     }
 
-    /// Ends the current stream: messages enqueued from now on are for the stream `next`. Returns the receipts of its
-    /// unsent messages.
+    /// Drops all queued messages, switches to the stream `next`, and returns the notifiers of the dropped messages.
     pub(crate) fn end_stream(&mut self, next: StreamNumber) -> Vec<Receipt> {
-        self.turn_over(next);
-        let receipts = self.pending.clear();
-        self.note();
-        receipts
+        self.switch_stream(next);
+        let notifiers = self.buffer.clear();
+        self.report_usage();
+        notifiers
     }
 
-    /// Whether there is room, after removing messages that were withdrawn if necessary.
+    /// Returns whether a message of `bytes` fits, purging cancelled messages if necessary.
     #[inline]
     pub(crate) fn make_room(&mut self, capacity: Capacity, bytes: usize) -> bool {
         if self.has_room(capacity, bytes) {
             return true;
         }
-        self.pending.make_room();
+        self.buffer.make_room();
         self.has_room(capacity, bytes)
     }
 
-    /// A message of any size has room in an empty queue.
+    /// Returns whether a message of `bytes` fits. An empty queue accepts any size.
     fn has_room(&self, capacity: Capacity, bytes: usize) -> bool {
-        let fits = self.pending.len() < capacity.messages
-            && self.pending.bytes().saturating_add(bytes) <= capacity.bytes
-            && !self.meter.as_ref().is_some_and(Meter::is_peer_full);
-        fits || self.pending.len() == 0
+        let fits = self.buffer.len() < capacity.messages
+            && self.buffer.bytes().saturating_add(bytes) <= capacity.bytes
+            && !self
+                .reporter
+                .as_ref()
+                .is_some_and(UsageReporter::is_peer_full);
+        fits || self.buffer.len() == 0
     }
 
-    /// Adds a message. It can be withdrawn by its number, if it has one. Its receipt is signed when it is sent.
+    /// Queues a message, which can be cancelled by its `number`. `notifier` completes when the message is sent.
     ///
-    /// Whoever adds messages has to [wake the sender](Self::take_sender) after that.
+    /// The caller must wake the writer afterwards.
     #[inline]
     pub(crate) fn push(
         &mut self,
         frame: &Frame,
         number: Option<CallNumber>,
-        receipt: Option<Receipt>,
+        notifier: Option<Receipt>,
     ) {
-        self.pending.push(frame, number, receipt);
-        self.note();
+        self.buffer.push(frame, number, notifier);
+        self.report_usage();
     }
 
-    /// Adds a small control message, such as a cancellation, and wakes the sender. The message is dropped only if the
+    /// Queues a small control message, such as a cancellation, and wakes the writer. The message is dropped only if the
     /// queue is far beyond its `capacity`.
     pub(crate) fn push_control(&mut self, frame: &Frame, capacity: Capacity) {
         let max_len = capacity
@@ -362,30 +366,30 @@ impl QueueState {
         }
     }
 
-    /// The sender, if it waits for messages. Wake it without the queue's lock, which it will take.
+    /// Takes the writer's waker. Wake it after unlocking the queue, because the writer needs the lock.
     #[inline]
     pub(crate) fn take_sender(&mut self) -> Option<Waker> {
-        self.sender.take()
+        self.writer.take()
     }
 
-    /// Withdraws the message with this number, if it is here.
+    /// Cancels the message with this number, if it is still queued.
     pub(crate) fn withdraw(&mut self, number: CallNumber) {
-        self.pending.withdraw(number);
+        self.buffer.withdraw(number);
     }
 
     #[inline]
-    fn note(&mut self) {
-        if let Some(meter) = &mut self.meter {
-            meter.note(self.pending.len(), self.pending.bytes());
+    fn report_usage(&mut self) {
+        if let Some(reporter) = &mut self.reporter {
+            reporter.report_usage(self.buffer.len(), self.buffer.bytes());
         }
     }
 
-    /// Takes the next burst of messages for `stream`. Ready with false when the stream has ended.
+    /// Fills `batch` with the next messages for `stream`. Returns `false` if the stream has ended.
     #[inline]
     pub(crate) fn poll_take(
         &mut self,
         stream: StreamNumber,
-        burst: &mut Burst,
+        batch: &mut Burst,
         cx: &mut Context<'_>,
     ) -> Poll<bool> {
         if self.stream != stream {
@@ -394,37 +398,36 @@ impl QueueState {
         if self.opened.is_none() {
             self.opened = Some(Instant::now());
         }
-        if self.pending.len() == 0 {
+        if self.buffer.len() == 0 {
             if self.closed {
                 return Poll::Ready(false);
             }
             self.yielded = false;
-            self.sender = Some(cx.waker().clone());
+            self.writer = Some(cx.waker().clone());
             return Poll::Pending;
         }
-        if self.lets_others_fill() {
+        if self.should_yield() {
             return pin!(tokio::task::yield_now()).poll(cx).map(|()| false);
         }
-        self.crowded = self.pending.len() > 1;
-        self.pending.take(burst);
-        self.note();
+        self.was_batched = self.buffer.len() > 1;
+        self.buffer.take(batch);
+        self.report_usage();
         Poll::Ready(true)
     }
 
-    /// Whether the sender is to yield once, so that one burst carries the messages of all who are about to send.
+    /// Returns whether the writer should yield once, so that concurrent callers can add to the batch.
     ///
-    /// Callers send at the same time: without the yield the first message would leave alone, and those that follow it
-    /// at once would wait for the next burst. The yield is tokio's, which lasts until the worker has nothing else to
-    /// do; one that another worker can take up at once costs throughput (`bench/`, 64 calls in flight). A queue whose
-    /// last burst had one message does not yield: there, one call at a time has nobody to wait for.
-    fn lets_others_fill(&mut self) -> bool {
-        self.crowded && !std::mem::replace(&mut self.yielded, true)
+    /// Otherwise the first message would be sent alone. tokio's `yield_now` defers the task until the worker is idle; a
+    /// plain self-wake lets another worker steal it at once, which costs throughput. After a batch of one message the
+    /// writer does not yield, since there is probably only one caller.
+    fn should_yield(&mut self) -> bool {
+        self.was_batched && !std::mem::replace(&mut self.yielded, true)
     }
 
-    /// Wakes the sender, if it waits for messages.
+    /// Wakes the writer if it is waiting for messages.
     pub(crate) fn wake(&mut self) {
-        if let Some(sender) = self.sender.take() {
-            sender.wake();
+        if let Some(writer) = self.writer.take() {
+            writer.wake();
         }
     }
 }
@@ -443,35 +446,35 @@ mod tests {
         })
     }
 
-    /// Adds the one-way message with this number. Returns whether there was room, and who waits for it.
+    /// Queues a one-way message. Returns whether there was capacity, and the notifier's receiver.
     fn push(queue: &Queue, number: u64) -> (Option<bool>, Receiver<HandedOver>) {
-        let (receipt, sent) = Receipt::new();
+        let (notifier, sent) = Receipt::new();
         let frame = Frame::received(b"a");
-        let had_room = queue.push_one_way(&frame, CallNumber::one_way(number), receipt);
-        (had_room, sent)
+        let had_capacity = queue.push_one_way(&frame, CallNumber::one_way(number), notifier);
+        (had_capacity, sent)
     }
 
     #[test]
-    fn a_queue_that_is_closed_sends_what_waits_and_takes_no_more() {
-        let (queue, mut burst) = (queue(), Burst::default());
-        let (had_room, mut sent) = push(&queue, 1);
-        assert_eq!(had_room, Some(true));
+    fn closed_queue_drains_and_rejects_new_messages() {
+        let (queue, mut batch) = (queue(), Burst::default());
+        let (had_capacity, mut sent) = push(&queue, 1);
+        assert_eq!(had_capacity, Some(true));
         queue.close();
         assert_eq!(push(&queue, 2).0, None);
         assert!(!queue.is_drained());
         let mut take = || {
             let mut cx = Context::from_waker(std::task::Waker::noop());
-            queue.poll_take(queue.stream(), &mut burst, &mut cx)
+            queue.poll_take(queue.stream(), &mut batch, &mut cx)
         };
         assert_eq!(take(), Poll::Ready(true));
         assert!(queue.is_drained());
         assert_eq!(take(), Poll::Ready(false));
-        assert_eq!(burst.send(), Frame::received(b"a").as_slice());
+        assert_eq!(batch.send(), Frame::received(b"a").as_slice());
         assert!(sent.try_recv().expect("it is signed").is_ok());
     }
 
     #[test]
-    fn a_queue_that_fails_says_whether_somebody_waits_for_what_it_drops() {
+    fn fail_reports_whether_a_caller_was_waiting() {
         let (queue, broken) = (queue(), Status::unavailable("broken"));
         drop(push(&queue, 1));
         assert!(!queue.fail(&broken));

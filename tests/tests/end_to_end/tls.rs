@@ -126,7 +126,7 @@ async fn unknown_ca_is_unavailable_and_triggers_backoff() {
         let error = error.expect_err("unknown");
         assert!(matches!(error, ManagerError::Connect { .. }), "{error}");
         assert!(
-            error.to_string().contains("no authority that this process"),
+            error.to_string().contains("not signed by a trusted CA"),
             "{error}"
         );
         assert!(error.to_string().contains("(localhost:"), "{error}");
@@ -144,7 +144,7 @@ async fn unknown_ca_is_unavailable_and_triggers_backoff() {
             let error = read(&manager).await.expect_err("unknown");
             assert_eq!(error.code(), Code::Unavailable);
             assert!(
-                error.message().contains("no authority that this process"),
+                error.message().contains("not signed by a trusted CA"),
                 "{error}"
             );
         }

@@ -147,8 +147,8 @@ async fn rejected_client_certificate_is_diagnosed() {
         };
         let unknown = Authority::named("another").credentials_trusting(&["client"], &[&authority]);
         for (credentials, expected) in [
-            (unknown, "its authority is unknown"),
-            (stranger, "its signature is not that of a trusted authority"),
+            (unknown, "its CA is unknown"),
+            (stranger, "it is not signed by a trusted CA"),
             (issued([2000, 2001]), "it has expired, or is not valid yet"),
             (issued([3000, 3001]), "it has expired, or is not valid yet"),
         ] {

@@ -157,7 +157,7 @@ async fn rotation_keeps_in_flight_calls_and_then_rejects_old_certificates() {
             (
                 &new,
                 TlsError::ClientCertificateRefused {
-                    why: "its authority is unknown".to_owned(),
+                    why: "its CA is unknown".to_owned(),
                 },
             ),
         ] {

@@ -293,7 +293,7 @@ impl fmt::Display for QuorumCallErrorKind {
             Self::DeadlineExceeded => f.write_str("deadline exceeded"),
             Self::Closed => f.write_str("the manager is closed"),
             Self::Cancelled => f.write_str("parent call was cancelled"),
-            Self::Panicked => f.write_str("a function of the caller panicked"),
+            Self::Panicked => f.write_str("a user-supplied function panicked"),
             Self::NotIdempotent => f.write_str(
                 "a thrifty call needs a method with `option idempotency_level = NO_SIDE_EFFECTS` or `IDEMPOTENT` in its proto",
             ),

@@ -1,8 +1,7 @@
-//! HTTP/2 connections without tonic's channel.
+//! An HTTP/2 client that uses h2 directly, bypassing tonic's channel.
 //!
-//! In tonic's channel, each call wakes three tasks when it is sent (the channel's queue, hyper's dispatcher and the
-//! connection), and a fourth waits for its response. Here the caller passes its call to HTTP/2 itself, and the
-//! connection wakes it. The page on benchmarks says what that saves.
+//! With tonic 0.14, sending a call wakes three tasks (the channel's buffer, hyper's dispatcher and the connection), and
+//! a fourth waits for the response. Here the caller hands its request to h2, and the connection task wakes it.
 
 use std::error::Error;
 use std::future::poll_fn;
@@ -21,36 +20,36 @@ use http_body::Frame;
 use tokio::task::JoinSet;
 use tonic::{ConnectError, Status};
 
-use super::retry::{Resending, with_delivery};
+use super::retry::{TransparentRetry, with_delivery};
 use crate::net::dial::Attempts;
 use crate::net::io::{MAX_FRAME, unread};
 use crate::rpc::status::{self, Unsent};
 use crate::rpc::{Deadline, Receipt};
 use crate::util::{Mutex, Tasks, debug_fields};
 
-/// How many cancelled RPCs a connection remembers, in order to ignore their late replies.
+/// The number of reset streams that a connection remembers, so that it can ignore their late replies.
 ///
-/// A reply to a forgotten RPC counts as a protocol error of the server. The default of 50 is too low: one burst of
-/// cancelled calls exceeds it.
-pub(super) const REMEMBERED_RESETS: usize = 16_384;
+/// h2 0.4 treats a reply on a forgotten stream as a protocol error. One burst of cancellations exceeds its default of
+/// 50.
+pub(super) const MAX_RESET_STREAMS: usize = 16_384;
 
-/// How many bytes of a reply a connection accepts before they are read.
+/// The receive window of each stream.
 pub(super) const STREAM_WINDOW: u32 = 2 << 20;
 
-/// How many calls may be sent before the server announces its limit. HTTP/2 recommends this value.
-const STREAMS_AT_FIRST: usize = 100;
+/// The limit on concurrent streams until the server announces its own, as RFC 9113 recommends.
+const INITIAL_MAX_STREAMS: usize = 100;
 
-/// A connection that is made when it is first needed, and again after it was lost. Clones share it.
+/// An HTTP/2 client that connects and reconnects on demand. Clones share the connection.
 #[derive(Clone)]
-pub(crate) struct Direct(Arc<DirectParts>);
+pub(crate) struct H2Client(Arc<Inner>);
 
-struct DirectParts {
+struct Inner {
     origin: Uri,
     user_agent: HeaderValue,
     attempts: Attempts,
     tasks: Tasks,
     state: Mutex<ConnectionState>,
-    /// Each call has a clone until it has a response.
+    /// The strong count tracks the calls that await response headers.
     in_flight: Arc<()>,
 }
 
@@ -60,18 +59,18 @@ enum ConnectionState {
     Connected(SendRequest<Bytes>),
 }
 
-/// A connection, or why there is none, for all calls that waited for it.
+/// The result of a connection attempt, shared by all waiting calls.
 type Connected = Result<SendRequest<Bytes>, Status>;
 
-impl Direct {
-    /// Creates a connection to `origin`, which `attempts` make on demand. Its calls run among `tasks`.
+impl H2Client {
+    /// Creates a client for `origin` without connecting.
     pub(super) fn new(
         origin: Uri,
         user_agent: HeaderValue,
         attempts: Attempts,
         tasks: Tasks,
     ) -> Self {
-        Self(Arc::new(DirectParts {
+        Self(Arc::new(Inner {
             origin,
             user_agent,
             attempts,
@@ -81,35 +80,35 @@ impl Direct {
         }))
     }
 
-    /// The status of a call that the node has not answered by its deadline.
+    /// Returns the status for a call that timed out. It mentions the server's stream limit if that was reached.
     pub(crate) fn late(&self) -> Status {
         let exceeded = Deadline::exceeded();
-        let most = match &*self.0.state.lock() {
+        let max_streams = match &*self.0.state.lock() {
             ConnectionState::Connected(connection) => connection.current_max_send_streams(),
             _ => return exceeded,
         };
-        if Arc::strong_count(&self.0.in_flight) - 1 <= most {
+        if Arc::strong_count(&self.0.in_flight) - 1 <= max_streams {
             return exceeded;
         }
         Status::deadline_exceeded(format!(
-            "{}: {most} other calls were in flight, the most that the node takes on a connection; make fewer at once, or use node streams",
+            "{}: {max_streams} other calls were in flight, which is the node's limit per connection; make fewer concurrent calls, or use node streams",
             exceeded.message()
         ))
     }
 
-    /// Sends a request with `frame` as its body, and waits for the head of the response. Signs `receipt` when the
-    /// connection has taken the request. Sends the request once more if the node has refused to process it.
+    /// Sends a request with the body `frame` and waits for the response headers. Completes `notifier` once h2 has
+    /// accepted the request. Retries transparently if the node did not process it.
     pub(crate) async fn exchange(
         &self,
         request: impl Fn() -> http::Request<()>,
         frame: Bytes,
-        receipt: Option<Receipt>,
+        notifier: Option<Receipt>,
     ) -> Result<http::Response<ResponseBody>, Status> {
-        let mut resending = Resending::default();
+        let mut retry = TransparentRetry::default();
         loop {
-            let sent = self.send_once(request(), frame.clone(), receipt.clone());
+            let sent = self.send_once(request(), frame.clone(), notifier.clone());
             match sent.await {
-                Err(status) if resending.is_due(&status) => {}
+                Err(status) if retry.should_retry(&status) => {}
                 sent => return sent.map_err(with_delivery),
             }
         }
@@ -119,18 +118,17 @@ impl Direct {
         &self,
         request: http::Request<()>,
         frame: Bytes,
-        receipt: Option<Receipt>,
+        notifier: Option<Receipt>,
     ) -> Result<http::Response<ResponseBody>, Status> {
         if let Some(connection) = self.connected() {
-            return self.send(connection, request, frame, receipt).await;
+            return self.send(connection, request, frame, notifier).await;
         }
-        // A task of its own sends the request once there is a connection, even if the caller does not poll in the
-        // meantime.
-        let direct = self.clone();
+        // Spawn a task, so that the request is sent once connected even if the caller stops polling.
+        let client = self.clone();
         let mut sending = JoinSet::new();
         let send = async move {
-            let connection = direct.ready().await?;
-            direct.send(connection, request, frame, receipt).await
+            let connection = client.ready().await?;
+            client.send(connection, request, frame, notifier).await
         };
         sending.spawn_on(send, self.0.tasks.runtime());
         let sent = sending.join_next().await;
@@ -143,7 +141,7 @@ impl Direct {
         mut connection: SendRequest<Bytes>,
         mut request: http::Request<()>,
         frame: Bytes,
-        receipt: Option<Receipt>,
+        notifier: Option<Receipt>,
     ) -> Result<http::Response<ResponseBody>, Status> {
         let _in_flight = Arc::clone(&self.0.in_flight);
         let mut uri = self.0.origin.clone().into_parts();
@@ -157,11 +155,11 @@ impl Direct {
         let (mut response, mut body) = connection
             .send_request(request, false)
             .map_err(|error| Status::from_error(Box::new(Unsent(error))))?;
-        if let Some(receipt) = receipt {
+        if let Some(notifier) = notifier {
             poll_fn(|cx| connection.poll_ready(cx))
                 .await
                 .map_err(failed)?;
-            receipt.sign(Ok(()));
+            notifier.sign(Ok(()));
         }
         drop(connection);
         let response = match body.send_data(frame, true) {
@@ -189,7 +187,7 @@ impl Direct {
         Some(connection)
     }
 
-    /// Waits for the connection, and makes it if necessary.
+    /// Returns the connection, connecting first if necessary.
     pub(super) async fn ready(&self) -> Result<SendRequest<Bytes>, Status> {
         if let Some(connection) = self.connected() {
             return Ok(connection);
@@ -220,31 +218,31 @@ impl Direct {
     }
 }
 
-debug_fields!(Direct, |it| (it.0.origin));
+debug_fields!(H2Client, |it| (it.0.origin));
 
-/// Makes a connection and begins HTTP/2 on it, which one of `tasks` drives. Windows and limits are those of a channel.
+/// Connects with the same settings as a tonic channel, and spawns the connection task.
 async fn connect(attempts: Attempts, tasks: Tasks) -> Connected {
-    let connection = attempts.connect().await.map_err(unconnected)?;
+    let connection = attempts.connect().await.map_err(connect_error)?;
     let (requests, connection) = h2::client::Builder::new()
         .initial_window_size(STREAM_WINDOW)
         .initial_connection_window_size(unread(STREAM_WINDOW))
         .max_frame_size(MAX_FRAME)
         .max_header_list_size(16 << 10)
         .max_send_buffer_size(1 << 20)
-        .initial_max_send_streams(STREAMS_AT_FIRST)
-        .max_concurrent_reset_streams(REMEMBERED_RESETS)
+        .initial_max_send_streams(INITIAL_MAX_STREAMS)
+        .max_concurrent_reset_streams(MAX_RESET_STREAMS)
         .max_local_error_reset_streams(None)
         .enable_push(false)
         .handshake(connection)
         .await
-        .map_err(unconnected)?;
-    // The connection's calls report how it ends.
+        .map_err(connect_error)?;
+    // Connection errors surface through the calls.
     tasks.spawn(async move { drop(connection.await) });
     Ok(requests)
 }
 
-/// The status of a call that got no connection, because of `error`.
-fn unconnected(error: impl Error + Send + Sync + 'static) -> Status {
+/// Converts a connection error into a status.
+fn connect_error(error: impl Error + Send + Sync + 'static) -> Status {
     status::unavailable(Box::new(ConnectError(Box::new(error))))
 }
 

@@ -20,29 +20,28 @@ use tokio::time::Instant;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use self::h2_client::{Direct, REMEMBERED_RESETS, STREAM_WINDOW};
+use self::h2_client::{H2Client, MAX_RESET_STREAMS, STREAM_WINDOW};
 use crate::net::dial::{Attempts, Begun, ConnectionOptions, KeepAlive};
 use crate::net::io::{MAX_FRAME, unread};
 use crate::rpc::{Address, Answerer, Deadline, NodeAddress, ServerId, Transport, status};
 use crate::util::{Mutex, RwLock, Tasks, debug_fields};
 
-/// The connections to a node, and the attempts to make them. Clones share them, also after the node was moved.
+/// The channels to one node. Clones share them, even after the node's address changes.
 #[derive(Clone, Debug)]
-pub(crate) struct Link(Arc<SharedLink>);
+pub(crate) struct Link(Arc<Inner>);
 
-struct SharedLink {
-    parts: RwLock<Arc<LinkParts>>,
+struct Inner {
+    target: RwLock<Arc<Target>>,
     /// Called when a different server answers than before. Instance ids are ignored unless it is set.
     on_new_server: OnceLock<Box<dyn Fn() + Send + Sync>>,
 }
 
-debug_fields!(SharedLink, |it| (it.parts));
+debug_fields!(Inner, |it| (it.target));
 
 #[derive(Debug)]
-struct LinkParts {
+struct Target {
     channel: Channel,
-    /// A connection of its own for whatever is large, so that the messages on `channel` do not wait behind it. Made when it
-    /// is first asked for.
+    /// A separate connection for bulk transfers, so that they do not block `channel`. Created on first use.
     beside: OnceLock<Channel>,
     endpoint: Endpoint,
     /// The server that answered last, if it announced an instance id.
@@ -51,14 +50,14 @@ struct LinkParts {
 
 impl Link {
     fn new(channel: Channel, endpoint: Endpoint) -> Self {
-        let parts = LinkParts {
+        let target = Target {
             channel,
             beside: OnceLock::new(),
             endpoint,
             server: Mutex::default(),
         };
-        Self(Arc::new(SharedLink {
-            parts: RwLock::new(Arc::new(parts)),
+        Self(Arc::new(Inner {
+            target: RwLock::new(Arc::new(target)),
             on_new_server: OnceLock::new(),
         }))
     }
@@ -70,87 +69,83 @@ impl Link {
 
     /// Returns the server that answered last.
     pub(crate) fn server(&self) -> Option<ServerId> {
-        *self.parts().server.lock()
+        *self.target().server.lock()
     }
 
     /// Resolves the node's name, and aborts the connections to addresses that it no longer has.
     pub(crate) async fn abort_stale(&self) {
-        let parts = self.parts();
-        if parts.endpoint.attempts.abort_stale().await {
-            *parts.server.lock() = None;
+        let target = self.target();
+        if target.endpoint.attempts.abort_stale().await {
+            *target.server.lock() = None;
         }
     }
 
-    /// Leads to where `other` leads from now on. The connections that exist are given up.
+    /// Redirects all clones to the address of `other`, and aborts the existing connections.
     pub(crate) fn replace(&self, other: &Self) {
-        let new = other.parts();
-        let mut parts = self.0.parts.write();
-        let old = std::mem::replace(&mut *parts, new);
-        drop(parts);
+        let new = other.target();
+        let mut target = self.0.target.write();
+        let old = std::mem::replace(&mut *target, new);
+        drop(target);
         old.endpoint.attempts.give_up();
     }
 
     #[inline]
-    fn parts(&self) -> Arc<LinkParts> {
-        Arc::clone(&self.0.parts.read())
+    fn target(&self) -> Arc<Target> {
+        Arc::clone(&self.0.target.read())
     }
 
     pub(crate) fn channel(&self) -> Channel {
-        self.0.parts.read().channel.clone()
+        self.0.target.read().channel.clone()
     }
 
-    /// The channel beside [`channel`](Self::channel), with a connection of its own.
+    /// Returns the channel for bulk transfers, which has its own connection.
     pub(crate) fn beside(&self) -> Channel {
-        let parts = self.parts();
-        let beside = || parts.endpoint.channel_for_large();
-        parts.beside.get_or_init(beside).clone()
+        let target = self.target();
+        let beside = || target.endpoint.bulk_channel();
+        target.beside.get_or_init(beside).clone()
     }
 
-    /// The connection that carries calls with one reply in place of the channel. `None` if the manager has an option
-    /// that only a channel supports.
-    pub(crate) fn direct(&self) -> Option<Direct> {
-        self.0.parts.read().endpoint.direct.clone()
+    /// Returns the faster client for unary calls, or `None` if an option requires tonic's channel.
+    pub(crate) fn direct(&self) -> Option<H2Client> {
+        self.0.target.read().endpoint.direct.clone()
     }
 
-    /// The status of a plain gRPC call that the node has not answered by its deadline.
+    /// Returns the status for a plain gRPC call that timed out.
     pub(crate) fn late(&self) -> Status {
         let direct = self.direct();
         direct.map_or_else(Deadline::exceeded, |direct| direct.late())
     }
 
-    /// The IP address that was connected to last. `None` if there was no connection yet.
+    /// Returns the IP address of the most recent connection, if any.
     pub(crate) fn reached(&self) -> Option<SocketAddr> {
-        self.parts().endpoint.attempts.reached()
+        self.target().endpoint.attempts.reached()
     }
 
-    /// When the latest connection was established; `None` if there was none yet.
+    /// Returns when the most recent connection was established, if any.
     pub(crate) fn connected(&self) -> Option<Instant> {
-        self.parts().endpoint.attempts.connected()
+        self.target().endpoint.attempts.connected()
     }
 
-    /// Returns a future that is ready when the node retires the channel's connection: it answers the requests on it, and
-    /// takes no others. A connection that was retired before may be reported late.
+    /// Returns a future that completes when the node sends GOAWAY on the main channel. A GOAWAY on an earlier
+    /// connection can also complete it.
     pub(crate) fn retired(&self) -> impl Future<Output = ()> + Send + use<> {
-        self.parts().endpoint.retired()
+        self.target().endpoint.retired()
     }
 
     /// Waits until a connection may be attempted again.
     pub(crate) async fn until_next_attempt(&self) {
-        let parts = self.parts();
-        parts.endpoint.attempts.until_next().await;
+        let target = self.target();
+        target.endpoint.attempts.until_next().await;
     }
 
     /// Allows the next attempt to connect now.
     pub(crate) fn hurry(&self) {
-        self.parts().endpoint.attempts.hurry();
+        self.target().endpoint.attempts.hurry();
     }
 
-    /// Checks that the node itself answered, and not a proxy or another node at its address. If it was another node, gives
-    /// up the connections, since the next may lead elsewhere. Returns the server that answered, if it is known.
+    /// Checks that a response is gRPC and comes from the expected node and cluster. Returns the server's id, if known.
     ///
-    /// # Errors
-    ///
-    /// If it was something else, another node, or one of another cluster.
+    /// A wrong identity also aborts the connections, since a new one may reach the right node.
     pub(crate) fn check_answer<B>(
         &self,
         response: &mut http::Response<B>,
@@ -158,8 +153,8 @@ impl Link {
         if let Some(status) = status::of_http(response.status(), response.headers()) {
             return Err(status);
         }
-        let parts = self.parts();
-        let endpoint = &parts.endpoint;
+        let target = self.target();
+        let endpoint = &target.endpoint;
         let checked = endpoint.answerer.check(response.headers());
         checked.inspect_err(|_| endpoint.attempts.give_up())?;
         let server = ServerId::take(response.headers_mut(), endpoint.attempts.proved());
@@ -167,36 +162,32 @@ impl Link {
             return Ok(None);
         };
         // Responses of the server's other services have no instance id.
-        if server.is_some_and(|new| parts.server.lock().replace(new) != server) {
+        if server.is_some_and(|new| target.server.lock().replace(new) != server) {
             on_new_server();
         }
         Ok(server)
     }
 
-    /// Gives up the connections, because the node does not answer on them. The next request makes a new one.
+    /// Aborts the connections to an unresponsive node. The next request reconnects.
     pub(crate) fn give_up(&self) {
-        self.parts().endpoint.attempts.give_up();
+        self.target().endpoint.attempts.give_up();
     }
 }
 
-/// Where and how to connect to one node.
+/// The address and settings from which a node's channels are created.
 #[derive(Clone, Debug)]
 pub(crate) struct Endpoint {
     attempts: Attempts,
     endpoint: tonic::transport::Endpoint,
-    /// Carries calls with one reply in place of a channel.
-    direct: Option<Direct>,
+    /// The faster client for unary calls, if the options allow it.
+    direct: Option<H2Client>,
     answerer: Answerer,
-    /// Notified when the node retires a connection of a channel, but for those for large transfers.
-    retirements: watch::Sender<()>,
+    /// Notified of each GOAWAY, except on the bulk channel.
+    on_goaway: watch::Sender<()>,
 }
 
 impl Endpoint {
-    /// Creates the endpoint of the node at `address`.
-    ///
-    /// # Errors
-    ///
-    /// If an option is not valid.
+    /// Creates the endpoint for `address`. Fails if an option is invalid.
     pub(crate) fn new(
         address: &NodeAddress,
         options: &ConnectionOptions,
@@ -209,7 +200,7 @@ impl Endpoint {
             .max_frame_size(MAX_FRAME)
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(unread(STREAM_WINDOW))
-            .http2_max_concurrent_reset_streams(REMEMBERED_RESETS)
+            .http2_max_concurrent_reset_streams(MAX_RESET_STREAMS)
             .http2_max_local_error_reset_streams(None);
         if let Some(KeepAlive { interval, timeout }) = options.keep_alive {
             endpoint = endpoint
@@ -223,19 +214,19 @@ impl Endpoint {
         if let Some(adjustment) = &options.adjustment {
             endpoint = (adjustment.0)(&address.spec(), endpoint);
         }
-        // Set last, so that no adjustment can keep the connection alive beyond its manager.
+        // Set last, so that the user's function cannot make the connection outlive its manager.
         let endpoint = endpoint.executor(tasks.clone());
-        let direct = direct_connection(&origin, options, &attempts, tasks);
+        let direct = h2_client(&origin, options, &attempts, tasks);
         Ok(Self {
             attempts,
             endpoint,
             direct,
             answerer: options.answerer(address.id),
-            retirements: watch::Sender::new(()),
+            on_goaway: watch::Sender::new(()),
         })
     }
 
-    /// Connects, and returns the link once the connection is established.
+    /// Connects, and returns the channels once the connection is established.
     pub(crate) async fn connect(&self, transport: Transport) -> Result<Link, Status> {
         if let (Transport::Grpc, Some(direct)) = (transport, &self.direct) {
             direct.ready().await?;
@@ -243,13 +234,13 @@ impl Endpoint {
         }
         let channel = self
             .endpoint
-            .connect_with_connector(self.service(Some(self.retirements.clone())))
+            .connect_with_connector(self.service(Some(self.on_goaway.clone())))
             .await;
         let channel = channel.map_err(|error| status::unavailable(error.into()))?;
         Ok(self.link(channel))
     }
 
-    /// Returns a link that connects when it is first used.
+    /// Returns channels that connect on first use.
     pub(crate) fn connect_lazy(&self) -> Link {
         self.link(self.channel_lazy())
     }
@@ -257,11 +248,11 @@ impl Endpoint {
     /// Returns a channel that connects when it is first used.
     fn channel_lazy(&self) -> Channel {
         self.endpoint
-            .connect_with_connector_lazy(self.service(Some(self.retirements.clone())))
+            .connect_with_connector_lazy(self.service(Some(self.on_goaway.clone())))
     }
 
-    /// Returns a channel for large transfers, which connects when it is first used.
-    fn channel_for_large(&self) -> Channel {
+    /// Returns a channel for bulk transfers that connects on first use.
+    fn bulk_channel(&self) -> Channel {
         self.endpoint
             .connect_with_connector_lazy(self.service(None))
     }
@@ -270,27 +261,27 @@ impl Endpoint {
         Link::new(channel, self.clone())
     }
 
-    /// Returns a future that is ready when the node retires a connection of a channel from now on.
+    /// Returns a future that completes at the next GOAWAY.
     fn retired(&self) -> impl Future<Output = ()> + Send + use<> {
-        let mut retirements = self.retirements.subscribe();
+        let mut on_goaway = self.on_goaway.subscribe();
         async move {
-            if retirements.changed().await.is_err() {
+            if on_goaway.changed().await.is_err() {
                 // There will be no more connections.
                 std::future::pending().await
             }
         }
     }
 
-    /// Dials the node for a channel, which tells `retirements` when the node retires the connection. `None`: the channel is for
-    /// large transfers.
-    fn service(&self, retirements: Option<watch::Sender<()>>) -> impl ConnectService {
+    /// Returns a connector for tonic that reports GOAWAY to `on_goaway`. With `None`, its connections are for bulk
+    /// transfers.
+    fn service(&self, on_goaway: Option<watch::Sender<()>>) -> impl ConnectService {
         let attempts = self.attempts.clone();
         tower::service_fn(move |_: http::Uri| {
-            let (attempts, retirements) = (attempts.clone(), retirements.clone());
+            let (attempts, on_goaway) = (attempts.clone(), on_goaway.clone());
             async move {
                 let connection = attempts.connect().await?;
-                Ok(TokioIo::new(match retirements {
-                    Some(retirements) => connection.watched(retirements),
+                Ok(TokioIo::new(match on_goaway {
+                    Some(on_goaway) => connection.watched(on_goaway),
                     None => connection.for_large(),
                 }))
             }
@@ -299,7 +290,7 @@ impl Endpoint {
     }
 }
 
-/// What tonic connects with.
+/// The bounds that tonic requires of a connector.
 trait ConnectService:
     tower::Service<http::Uri, Response = TokioIo<Begun>, Error = io::Error, Future: Send + Unpin>
     + Send
@@ -320,14 +311,13 @@ impl<S> ConnectService for S where
 {
 }
 
-/// Creates the connection that calls use in place of a channel. `None` if an option needs a channel: pings, or an
-/// adjustment of the user.
-fn direct_connection(
+/// Creates the h2 client, unless pings or a customised endpoint require tonic's channel.
+fn h2_client(
     origin: &http::Uri,
     options: &ConnectionOptions,
     attempts: &Attempts,
     tasks: Tasks,
-) -> Option<Direct> {
+) -> Option<H2Client> {
     if options.keep_alive.is_some() || options.adjustment.is_some() {
         return None;
     }
@@ -337,26 +327,26 @@ fn direct_connection(
         None => HeaderValue::from_static(ours),
     };
     let (origin, attempts) = (origin.clone(), attempts.clone());
-    Some(Direct::new(origin, user_agent, attempts, tasks))
+    Some(H2Client::new(origin, user_agent, attempts, tasks))
 }
 
-/// Returns the URI that tonic connects to: `origin`, but not by TLS, because the connector shakes hands itself.
+/// Returns `origin` with the scheme `http`, so that tonic leaves the TLS handshake to our connector.
 fn destination(origin: &http::Uri, options: &ConnectionOptions) -> http::Uri {
     #[cfg(feature = "_tls-any")]
     if options.tls.is_some() {
-        let mut parts = origin.clone().into_parts();
-        parts.scheme = Some(http::uri::Scheme::HTTP);
-        return parts.try_into().expect("it differs in its scheme only");
+        let mut uri = origin.clone().into_parts();
+        uri.scheme = Some(http::uri::Scheme::HTTP);
+        return uri.try_into().expect("only the scheme changed");
     }
     let _ = options;
     origin.clone()
 }
 
-/// Returns the node's URI, which has the address as it was given: TLS takes the server's name from it. If that cannot
-/// be part of a URI, it has the IP address, or else the node's id.
+/// Returns the node's URI. The authority is the address as given if that is valid in a URI, and otherwise the IP
+/// address or the node id.
 fn uri(node: &NodeAddress, scheme: &'static str) -> http::Uri {
     let authority = match (Authority::try_from(&*node.name), &node.address) {
-        // As gRPC has it for Unix sockets.
+        // gRPC's convention for Unix sockets.
         #[cfg(unix)]
         (_, Address::Unix(_)) => "localhost".to_owned(),
         (Ok(authority), _) => authority.to_string(),
@@ -370,5 +360,5 @@ fn uri(node: &NodeAddress, scheme: &'static str) -> http::Uri {
         .authority(authority)
         .path_and_query("/")
         .build()
-        .expect("an authority makes a URI, and a host with a port is one")
+        .expect("host:port is a valid authority")
 }

@@ -1,7 +1,6 @@
-//! Sends requests again that the node has not processed.
+//! Transparent retries (gRFC A6) of requests that the node did not process.
 //!
-//! A server that retires a connection says which of its requests it still answers. The others never reached it, so the
-//! rule that no request is sent twice to a node holds.
+//! GOAWAY and REFUSED_STREAM guarantee that a request reached no handler, so a retry preserves at-most-once delivery.
 
 use std::error::Error;
 use std::pin::Pin;
@@ -17,41 +16,41 @@ use tower::{Service, ServiceExt};
 
 use crate::rpc::status::{self, Fate};
 
-/// How many bytes of a request are kept until the node answers, in order to send them again. One frame may be larger.
-const KEPT: usize = 256 * 1024;
+/// The limit on request bytes buffered for a retry. The first chunk may exceed it.
+const MAX_REPLAY_BYTES: usize = 256 * 1024;
 
-/// How often a request may find that its connection has ended before it was sent.
-const UNSENT: usize = 3;
+/// The limit on retries of a request whose connection closed before it was sent.
+const MAX_UNSENT_RETRIES: usize = 3;
 
-/// Sends `request` over `channel`, which is ready, and once more if the node has refused to process it.
+/// Sends `request` on a ready `channel`, and retries if the node did not process it.
 pub(crate) async fn send(
     mut channel: Channel,
     request: http::Request<Body>,
 ) -> Result<http::Response<Body>, Status> {
     let (head, body) = request.into_parts();
-    let mut kept = Kept {
+    let mut replay = ReplayBuffer {
         body,
-        ..Kept::default()
+        ..ReplayBuffer::default()
     };
-    let mut resending = Resending::default();
+    let mut retry = TransparentRetry::default();
     loop {
-        let (home, returned) = oneshot::channel();
-        let sending = Sending {
-            kept,
+        let (return_to, returned) = oneshot::channel();
+        let body = AttemptBody {
+            replay,
             next: 0,
-            home: Some(home),
+            return_to: Some(return_to),
         };
-        let request = http::Request::from_parts(head.clone(), Body::new(sending));
+        let request = http::Request::from_parts(head.clone(), Body::new(body));
         let error = match channel.call(request).await {
             Ok(response) => return Ok(response),
             Err(error) => error,
         };
-        if !resending.is_due(&error) {
+        if !retry.should_retry(&error) {
             return Err(with_delivery(Status::from_error(error.into())));
         }
-        // The connection drops what it does not send. Fails if that was too much to keep.
-        let whole = returned.await;
-        kept = whole.map_err(|_| with_delivery(Status::from_error(error.into())))?;
+        // The body comes back when hyper drops it, unless it outgrew the replay buffer.
+        let returned = returned.await;
+        replay = returned.map_err(|_| with_delivery(Status::from_error(error.into())))?;
         let ready = channel.ready().await;
         ready.map_err(|error| status::unavailable(error.into()))?;
     }
@@ -66,43 +65,43 @@ pub(super) fn with_delivery(status: Status) -> Status {
     }
 }
 
-/// How often one request could not be sent, or was refused.
+/// The retry counters of one request.
 #[derive(Default)]
-pub(super) struct Resending {
+pub(super) struct TransparentRetry {
     unsent: usize,
     refused: usize,
 }
 
-impl Resending {
-    /// Whether the request that failed with `error` is to be sent again: the node has not processed it, for the first time.
-    pub(super) fn is_due(&mut self, error: &(dyn Error + 'static)) -> bool {
+impl TransparentRetry {
+    /// Records a failure, and returns whether a retry is safe and within the limits.
+    pub(super) fn should_retry(&mut self, error: &(dyn Error + 'static)) -> bool {
         match status::fate(error) {
             Fate::Unsent => self.unsent += 1,
             Fate::Refused => self.refused += 1,
             Fate::Unknown => return false,
         }
-        self.unsent <= UNSENT && self.refused <= 1
+        self.unsent <= MAX_UNSENT_RETRIES && self.refused <= 1
     }
 }
 
-/// The body of a request, and what it has given so far.
+/// A request body, and the chunks read from it so far.
 #[derive(Default)]
-struct Kept {
+struct ReplayBuffer {
     body: Body,
-    given: Vec<Bytes>,
+    chunks: Vec<Bytes>,
     bytes: usize,
 }
 
-/// One sending of a request.
-struct Sending {
-    kept: Kept,
-    /// How many of the frames that were kept it has given.
+/// The body of one attempt: the buffered chunks, followed by the rest.
+struct AttemptBody {
+    replay: ReplayBuffer,
+    /// The index of the next chunk to replay.
     next: usize,
-    /// Where the body goes when the sending ends. `None` once the request will not be sent again.
-    home: Option<oneshot::Sender<Kept>>,
+    /// Receives the buffer on drop. `None` once a retry is impossible.
+    return_to: Option<oneshot::Sender<ReplayBuffer>>,
 }
 
-impl http_body::Body for Sending {
+impl http_body::Body for AttemptBody {
     type Data = Bytes;
     type Error = Status;
 
@@ -110,44 +109,49 @@ impl http_body::Body for Sending {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let Self { kept, next, home } = &mut *self;
-        if let Some(data) = kept.given.get(*next) {
+        let Self {
+            replay,
+            next,
+            return_to,
+        } = &mut *self;
+        if let Some(data) = replay.chunks.get(*next) {
             *next += 1;
             return Poll::Ready(Some(Ok(Frame::data(data.clone()))));
         }
-        let frame = ready!(Pin::new(&mut kept.body).poll_frame(cx));
-        if let Some(awaited) = home
+        let frame = ready!(Pin::new(&mut replay.body).poll_frame(cx));
+        if let Some(sender) = return_to
             && let Some(frame) = &frame
         {
-            // Nobody waits for the body once the node has answered.
-            let has_room = |data: &&Bytes| {
-                let is_little = kept.given.is_empty() || kept.bytes + data.len() <= KEPT;
-                is_little && !awaited.is_closed()
+            // The receiver is dropped when the response arrives.
+            let can_buffer = |data: &&Bytes| {
+                let fits =
+                    replay.chunks.is_empty() || replay.bytes + data.len() <= MAX_REPLAY_BYTES;
+                fits && !sender.is_closed()
             };
             let data = frame.as_ref().ok().and_then(Frame::data_ref);
-            if let Some(data) = data.filter(has_room) {
-                kept.bytes += data.len();
-                kept.given.push(data.clone());
+            if let Some(data) = data.filter(can_buffer) {
+                replay.bytes += data.len();
+                replay.chunks.push(data.clone());
                 *next += 1;
             } else {
-                *home = None;
+                *return_to = None;
                 *next = 0;
-                kept.given = Vec::new();
+                replay.chunks = Vec::new();
             }
         }
         Poll::Ready(frame)
     }
 
     fn is_end_stream(&self) -> bool {
-        self.next == self.kept.given.len() && self.kept.body.is_end_stream()
+        self.next == self.replay.chunks.len() && self.replay.body.is_end_stream()
     }
 }
 
-impl Drop for Sending {
+impl Drop for AttemptBody {
     fn drop(&mut self) {
-        if let Some(home) = self.home.take() {
-            // Fails if nobody waits for it.
-            let _ = home.send(std::mem::take(&mut self.kept));
+        if let Some(return_to) = self.return_to.take() {
+            // Fails if no retry is pending.
+            let _ = return_to.send(std::mem::take(&mut self.replay));
         }
     }
 }

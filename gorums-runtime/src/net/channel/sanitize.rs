@@ -13,41 +13,40 @@ use tonic::body::Body;
 
 use crate::rpc::{Deadline, status};
 
-/// How many headers or trailers of a response are accepted. tonic merges the two, and a header map panics beyond its
-/// capacity.
-const MOST_HEADERS: usize = 1024;
+/// The limit on a response's headers, and on its trailers. tonic 0.14 merges the two, and `HeaderMap` panics on
+/// overflow.
+const MAX_HEADERS: usize = 1024;
 
 /// The headers and trailers that gRPC itself needs.
-const NEEDED: [HeaderName; 4] = [
+const GRPC_HEADERS: [HeaderName; 4] = [
     HeaderName::from_static("content-type"),
     HeaderName::from_static("grpc-encoding"),
     HeaderName::from_static("grpc-message"),
     HeaderName::from_static("grpc-status"),
 ];
 
-/// Changes what tonic would panic on or misread in the response, and normalises its errors. The body holds `keep` until it is
-/// dropped.
+/// Sanitizes a response's headers and trailers, and normalises its errors. The body holds `guard` until it is dropped.
 pub(crate) fn checked<K: Send + Unpin + 'static>(
     response: http::Response<Body>,
     deadline: Deadline,
-    keep: K,
+    guard: K,
 ) -> http::Response<Body> {
     let mut response = response.map(|body| {
-        Body::new(Checked {
+        Body::new(SanitizedBody {
             body,
             deadline,
-            _keep: keep,
+            _guard: guard,
         })
     });
-    check(response.headers_mut());
+    sanitize_headers(response.headers_mut());
     response
 }
 
-/// Changes what tonic would panic on or misread.
-fn check(headers: &mut HeaderMap) {
+/// Removes or repairs headers that tonic 0.14 would panic on or misread.
+fn sanitize_headers(headers: &mut HeaderMap) {
     status::mend(headers);
-    if headers.len() > MOST_HEADERS {
-        let needed = NEEDED.into_iter().filter_map(|name| {
+    if headers.len() > MAX_HEADERS {
+        let needed = GRPC_HEADERS.into_iter().filter_map(|name| {
             let value = headers.get(&name)?.clone();
             Some((name, value))
         });
@@ -55,14 +54,14 @@ fn check(headers: &mut HeaderMap) {
     }
 }
 
-/// A body with safe trailers.
-struct Checked<K> {
+/// A body whose trailers are sanitized.
+struct SanitizedBody<K> {
     body: Body,
     deadline: Deadline,
-    _keep: K,
+    _guard: K,
 }
 
-impl<K: Unpin> http_body::Body for Checked<K> {
+impl<K: Unpin> http_body::Body for SanitizedBody<K> {
     type Data = Bytes;
     type Error = Status;
 
@@ -70,14 +69,14 @@ impl<K: Unpin> http_body::Body for Checked<K> {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        // tonic reads on while frames are ready, and a node may send empty frames without end.
+        // tonic 0.14 loops while frames are ready, so endless empty frames would starve other tasks.
         let body = &mut self.body;
         let next = cooperative(poll_fn(|cx| Pin::new(&mut *body).poll_frame(cx)));
         let frame = ready!(pin!(next).poll(cx));
         Poll::Ready(frame.map(|frame| {
             let mut frame = frame.map_err(|error| status::normalise(error, self.deadline))?;
             if let Some(trailers) = frame.trailers_mut() {
-                check(trailers);
+                sanitize_headers(trailers);
             }
             Ok(frame)
         }))
@@ -99,20 +98,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn details_that_are_not_base64_are_removed_and_others_stay() {
+    fn only_invalid_details_are_removed() {
         const DETAILS: &str = "grpc-status-details-bin";
         for (details, stays) in [("%%%", false), ("aGVsbG8", true), ("aGVsbG8=", true)] {
             let mut headers = HeaderMap::new();
             headers.insert("grpc-status", HeaderValue::from_static("5"));
             headers.insert(DETAILS, HeaderValue::from_static(details));
-            check(&mut headers);
+            sanitize_headers(&mut headers);
             assert_eq!(headers.contains_key(DETAILS), stays, "{details}");
             assert!(Status::from_header_map(&headers).is_some());
         }
     }
 
     #[test]
-    fn of_too_many_headers_those_of_grpc_stay() {
+    fn excess_headers_are_dropped_except_grpc_ones() {
         let mut headers = HeaderMap::new();
         for number in 0..20_000 {
             let name = format!("x-{number}").parse::<HeaderName>().expect("a name");
@@ -120,7 +119,7 @@ mod tests {
         }
         headers.insert("grpc-status", HeaderValue::from_static("5"));
         headers.insert("grpc-message", HeaderValue::from_static("gone"));
-        check(&mut headers);
+        sanitize_headers(&mut headers);
         assert_eq!(headers.len(), 2);
         let status = Status::from_header_map(&headers).expect("a status");
         assert_eq!(status.message(), "gone");

@@ -1,15 +1,14 @@
-//! The wait between failed attempts to connect to a node.
+//! Exponential back-off between connection attempts.
 
 use std::time::Duration;
 
 use crate::util::MAX_TIMER;
 
-/// The wait before the next attempt to connect to a node after failed ones.
+/// The exponential back-off between failed attempts to connect to a node.
 ///
-/// After the first failure in a row, the next attempt waits for `initial`. The wait doubles with each further failure,
-/// up to `max`. A random part of up to half is taken off each wait, so that the clients of a failed node do not all
-/// return to it at once. During the wait, calls to the node fail at once with `Unavailable` and the cause of the last
-/// failure. Only calls cause attempts.
+/// The delay starts at `initial` and doubles with each consecutive failure, up to `max`. Random jitter shortens each
+/// delay by up to half, so that clients do not all reconnect at once. During the delay, calls to the node fail
+/// immediately with `Unavailable` and the cause of the last failure. Only calls trigger attempts.
 ///
 /// ```
 /// use std::time::Duration;
@@ -25,7 +24,7 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Creates a back-off with a first wait of `initial`, at least a millisecond, and a longest wait of `max`, at least
+    /// Creates a back-off from `initial` to `max`. `initial` is raised to at least 1 ms, and `max` to at least
     /// `initial`.
     pub fn new(initial: Duration, max: Duration) -> Self {
         let initial = initial.max(Duration::from_millis(1));
@@ -35,17 +34,17 @@ impl Backoff {
         }
     }
 
-    /// Returns the wait after the first failure.
+    /// Returns the delay after the first failure.
     pub fn initial(&self) -> Duration {
         self.initial
     }
 
-    /// Returns the longest wait.
+    /// Returns the maximum delay.
     pub fn max(&self) -> Duration {
         self.max
     }
 
-    /// Returns the wait after this number of `failures` in a row.
+    /// Returns a jittered delay for this number of consecutive failures.
     pub(crate) fn delay(&self, failures: u32) -> Duration {
         let doublings = 2u32.saturating_pow(failures.saturating_sub(1));
         let delay = self.initial.saturating_mul(doublings).min(self.max);
@@ -65,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn delays_double_up_to_the_longest_and_lose_up_to_half() {
+    fn delay_doubles_up_to_max_with_jitter() {
         let backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(50));
         for (failures, longest) in [(1, 10), (2, 20), (3, 40), (4, 50), (u32::MAX, 50)] {
             let longest = Duration::from_millis(longest);
@@ -83,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn bounds_are_brought_in_order() {
+    fn bounds_are_clamped() {
         let backoff = Backoff::new(Duration::ZERO, Duration::ZERO);
         assert_eq!(backoff.initial(), Duration::from_millis(1));
         assert_eq!(backoff.max(), backoff.initial());

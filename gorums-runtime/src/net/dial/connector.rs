@@ -17,11 +17,12 @@ use tokio::net::UnixStream;
 use crate::net::io::{BoxedConnection, Connection, Wrapped, Wrapper};
 use crate::util::{Panicked, debug_fields, guard, guarded};
 
-type Dial = dyn Fn(SocketAddr) -> BoxFuture<'static, io::Result<BoxedConnection>> + Send + Sync;
+type ConnectFn =
+    dyn Fn(SocketAddr) -> BoxFuture<'static, io::Result<BoxedConnection>> + Send + Sync;
 
-/// Makes connections, over TCP or with a function of the user.
+/// A function that opens connections: TCP by default, or supplied by the user.
 #[derive(Clone)]
-pub(crate) struct Connector(Arc<Dial>);
+pub(crate) struct Connector(Arc<ConnectFn>);
 
 impl Connector {
     pub(crate) fn tcp() -> Self {
@@ -45,7 +46,7 @@ impl Connector {
         }))
     }
 
-    /// Makes no connections, for the reason given.
+    /// Returns a connector that always fails with `reason`.
     pub(crate) fn none(reason: &'static str) -> Self {
         let refused = move || io::Error::new(io::ErrorKind::Unsupported, reason);
         Self(Arc::new(move |_| {
@@ -53,8 +54,7 @@ impl Connector {
         }))
     }
 
-    /// Makes connections with `dial`. A panic of `dial` is a failed attempt, and a panic of its connection a lost
-    /// connection.
+    /// Wraps the user's `dial` function. Panics in it or in its connections become I/O errors.
     pub(crate) fn new<F, Fut, C>(dial: F) -> Self
     where
         F: Fn(SocketAddr) -> Fut + Send + Sync + 'static,
@@ -70,7 +70,7 @@ impl Connector {
                     let error = format!("the connector panicked for {address}: {message}");
                     Err(io::Error::other(error))
                 });
-                Ok(Box::pin(Wrapped(Guarded(Some(connection?)))) as _)
+                Ok(Box::pin(Wrapped(CatchPanicIo(Some(connection?)))) as _)
             }
             .boxed()
         }))
@@ -86,11 +86,11 @@ impl Connector {
 
 debug_fields!(Connector, |_| {});
 
-/// A connection whose panics become its errors. HTTP/2 writes to it under locks, so an uncaught panic would fail all
-/// calls. `None` once it has panicked.
-pub(crate) struct Guarded<C>(pub(crate) Option<C>);
+/// A connection that turns panics into I/O errors, and is `None` afterwards. h2 0.4 writes while holding a lock, which
+/// a panic would poison for all calls.
+pub(crate) struct CatchPanicIo<C>(pub(crate) Option<C>);
 
-impl<C: Connection> Wrapper for Guarded<C> {
+impl<C: Connection> Wrapper for CatchPanicIo<C> {
     fn poll<T>(
         &mut self,
         cx: &mut Context<'_>,

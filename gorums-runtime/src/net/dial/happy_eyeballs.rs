@@ -1,4 +1,4 @@
-//! Makes one attempt to connect to a node.
+//! One connection attempt, which races a node's IP addresses (Happy Eyeballs, RFC 8305).
 
 use std::io;
 use std::net::SocketAddr;
@@ -21,38 +21,37 @@ use crate::rpc::Address;
 use crate::rpc::{NodeAddress, ProvedIdentity};
 use crate::util::Mutex;
 
-/// How long an IP address of a name may take before the next one is tried beside it, as RFC 8305 recommends.
-const HEAD_START: Duration = Duration::from_millis(250);
+/// The delay before the next IP address is tried in parallel, as RFC 8305 recommends.
+const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
-/// How to dial a node.
+/// The settings and address preference for dialing one node.
 #[derive(Debug)]
 pub(super) struct Dial {
     node: NodeAddress,
     timeout: Duration,
     connector: Connector,
     resolver: Resolver,
-    reached: Mutex<Option<Reached>>,
-    /// How connections are encrypted, if they are.
+    reached: Mutex<Option<LastAddress>>,
     #[cfg(feature = "_tls-any")]
     tls: Option<Dialled>,
 }
 
-/// A new connection, and its other end.
+/// A new connection, with the peer's address and proved identity.
 pub(super) struct Established {
     pub(super) connection: Begun,
     pub(super) address: SocketAddr,
     pub(super) proved: ProvedIdentity,
 }
 
-/// The IP address that was connected to last.
+/// The IP address of the most recent connection.
 #[derive(Clone, Copy, Debug)]
-struct Reached {
+struct LastAddress {
     address: SocketAddr,
-    /// When it is tried among all addresses: first, or last once its connection was given up.
+    /// The sort key of the address: normally first, but last after its connection was aborted.
     rank: usize,
 }
 
-/// How far an attempt has got with any IP address.
+/// The furthest stage that an attempt has reached on any IP address.
 #[derive(Debug, Default)]
 struct Stage(AtomicU8);
 
@@ -64,26 +63,26 @@ impl Stage {
         self.0.fetch_max(stage, Ordering::Relaxed);
     }
 
-    /// Why the attempt failed if it has taken longer than `timeout`.
-    fn late(&self, timeout: Duration) -> io::Error {
-        let late = io::ErrorKind::TimedOut;
+    /// Returns the timeout error for the current stage.
+    fn timed_out(&self, timeout: Duration) -> io::Error {
+        let timed_out = io::ErrorKind::TimedOut;
         match self.0.load(Ordering::Relaxed) {
-            Self::HTTP2 => io::Error::new(late, Silent(timeout)),
+            Self::HTTP2 => io::Error::new(timed_out, PrefaceTimeout(timeout)),
             Self::TLS => {
-                let why = format!("the node did not answer it within {timeout:?}");
-                io::Error::new(late, TlsError::Handshake { why })
+                let why = format!("the node did not respond within {timeout:?}");
+                io::Error::new(timed_out, TlsError::Handshake { why })
             }
-            _ => io::Error::new(late, format!("not connected within {timeout:?}")),
+            _ => io::Error::new(timed_out, format!("not connected within {timeout:?}")),
         }
     }
 }
 
-/// The node has accepted a connection, and said nothing on it.
+/// The node accepted the connection but sent no HTTP/2 preface.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the node accepted the connection and sent nothing within {0:?}; check that it serves, and whether it uses TLS"
+    "the node accepted the connection and sent nothing within {0:?}; check that its server is running, and whether it uses TLS"
 )]
-struct Silent(Duration);
+struct PrefaceTimeout(Duration);
 
 impl Dial {
     pub(super) fn new(node: &NodeAddress, options: &ConnectionOptions) -> Self {
@@ -102,23 +101,23 @@ impl Dial {
         }
     }
 
-    /// The IP address that was connected to last. `None` before.
+    /// Returns the IP address of the most recent connection, if any.
     pub(super) fn reached(&self) -> Option<SocketAddr> {
         self.reached.lock().map(|reached| reached.address)
     }
 
-    /// Tries the address that was reached after all others from now on.
+    /// Makes later attempts try the most recent address last.
     pub(super) fn give_up(&self) {
         if let Some(reached) = &mut *self.reached.lock() {
             reached.rank = usize::MAX;
         }
     }
 
-    /// Resolves the node's name, and begins HTTP/2 with the first of its IP addresses that does.
+    /// Resolves the node's name, and returns the first connection that completes the HTTP/2 preface.
     pub(super) async fn once(&self) -> io::Result<Established> {
         let stage = Stage::default();
         let connecting = tokio::time::timeout(self.timeout, self.race(&stage)).await;
-        connecting.unwrap_or_else(|_| Err(stage.late(self.timeout)))
+        connecting.unwrap_or_else(|_| Err(stage.timed_out(self.timeout)))
     }
 
     /// Resolves the node's name, within the connect timeout.
@@ -126,29 +125,29 @@ impl Dial {
         tokio::time::timeout(self.timeout, self.resolver.resolve(&self.node.address)).await?
     }
 
-    /// Tries the IP addresses, each as soon as the one before has failed or had its head start.
+    /// Races the IP addresses. Each starts when the previous one fails, or after [`ATTEMPT_DELAY`].
     async fn race(&self, stage: &Stage) -> io::Result<Established> {
         let addresses = self.resolver.resolve(&self.node.address).await?;
         let several = addresses.len() > 1;
-        let mut addresses = self.in_order(addresses).into_iter();
+        let mut addresses = self.sort_addresses(addresses).into_iter();
         let mut racing = FuturesUnordered::new();
         let mut failure = None;
         while let Some(address) = addresses.next() {
             racing.push(async move { (address, self.begin(address, stage).await) });
             let is_last = addresses.len() == 0;
-            let mut head_start = Box::pin(sleep(HEAD_START));
+            let mut attempt_delay = Box::pin(sleep(ATTEMPT_DELAY));
             while !racing.is_empty() {
                 let (address, outcome) = tokio::select! {
                     biased;
                     Some(outcome) = racing.next() => outcome,
-                    () = &mut head_start, if !is_last => break,
+                    () = &mut attempt_delay, if !is_last => break,
                 };
                 match outcome {
                     Ok(connection) => {
-                        *self.reached.lock() = Some(Reached { address, rank: 0 });
+                        *self.reached.lock() = Some(LastAddress { address, rank: 0 });
                         return Ok(connection);
                     }
-                    // It says more than that nobody listens at another address.
+                    // A TLS error is more informative than a refused connection at another address.
                     Err(error) if TlsError::is_in(&error) => failure = Some(error),
                     Err(_) if failure.as_ref().is_some_and(TlsError::is_in) => {}
                     Err(error) if several => {
@@ -166,9 +165,8 @@ impl Dial {
         Err(failure.unwrap_or_else(|| io::ErrorKind::NotFound.into()))
     }
 
-    /// The order in which to try the addresses: IPv4 and IPv6 by turns, but first the one that was reached last, or that
-    /// one last if it was given up.
-    fn in_order(&self, addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    /// Interleaves IPv4 and IPv6 addresses. The most recently used address goes first, or last if it was demoted.
+    fn sort_addresses(&self, addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
         let is_first_ipv6 = addresses.first().is_some_and(SocketAddr::is_ipv6);
         let reached = *self.reached.lock();
         let mut counts = [0; 2];
@@ -187,7 +185,7 @@ impl Dial {
         ranked.into_iter().map(|(_, _, address)| address).collect()
     }
 
-    /// Connects to `address`, and begins HTTP/2 there.
+    /// Connects to `address`, and performs the TLS handshake and the HTTP/2 preface.
     async fn begin(&self, address: SocketAddr, stage: &Stage) -> io::Result<Established> {
         let connection = self.connector.connect(address).await?;
         stage.reach(Stage::TLS);

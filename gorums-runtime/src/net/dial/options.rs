@@ -1,4 +1,4 @@
-//! The options of connections.
+//! Connection options.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::net::tls::Dialled;
 use crate::rpc::{Answerer, Introduction, NodeId, NodeSpec};
 use crate::util::debug_fields;
 
-/// The options of all connections of one manager.
+/// The options that all connections of a manager share.
 #[derive(Clone, Debug)]
 pub(crate) struct ConnectionOptions {
     pub(crate) connect_timeout: Duration,
@@ -26,14 +26,14 @@ pub(crate) struct ConnectionOptions {
     #[cfg(feature = "_tls-any")]
     pub(crate) tls: Option<Dialled>,
     pub(crate) adjustment: Option<Adjustment>,
-    /// How this process introduces itself, if it is a member of a system.
+    /// The identity of this process, if it is a system member.
     pub(crate) introduction: Option<Introduction>,
-    /// Whether nodes that answer with other ids than theirs are refused.
+    /// Whether to reject a node that responds with an unexpected id.
     pub(crate) check_node_ids: bool,
 }
 
 impl ConnectionOptions {
-    /// TCP, with HTTP/2's defaults.
+    /// Returns the defaults: TCP without TLS or pings.
     pub(crate) fn new(connect_timeout: Duration) -> Self {
         Self {
             connect_timeout,
@@ -50,8 +50,7 @@ impl ConnectionOptions {
         }
     }
 
-    /// The options of the connection of a process to itself, which `connector` makes: nobody else has access to it, so
-    /// it is not encrypted, and it does not break.
+    /// Returns the options for a process's in-memory connection to itself, which needs neither TLS nor pings.
     pub(crate) fn in_process(&self, connector: Connector) -> Self {
         Self {
             connector,
@@ -62,7 +61,7 @@ impl ConnectionOptions {
         }
     }
 
-    /// Who may answer for a node.
+    /// Returns the identity expected in the responses of node `id`.
     pub(crate) fn answerer(&self, id: NodeId) -> Answerer {
         Answerer {
             node_id: self.check_node_ids.then_some(id),
@@ -70,7 +69,7 @@ impl ConnectionOptions {
         }
     }
 
-    /// The scheme of the nodes' URIs.
+    /// Returns the URI scheme for requests.
     pub(crate) fn scheme(&self) -> &'static str {
         #[cfg(feature = "_tls-any")]
         if self.tls.is_some() {
@@ -80,18 +79,18 @@ impl ConnectionOptions {
     }
 }
 
-/// Pings on a connection, whether calls are in flight or not.
+/// The settings for HTTP/2 keepalive pings, which are also sent on idle connections.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeepAlive {
-    /// How long a connection may be silent before a ping is sent.
+    /// The idle time before a ping is sent.
     pub(crate) interval: Duration,
-    /// How long the answer to a ping may take.
+    /// The time to wait for the ping's acknowledgement.
     pub(crate) timeout: Duration,
 }
 
 type Adjust = dyn Fn(&NodeSpec, Endpoint) -> Endpoint + Send + Sync;
 
-/// The user's changes to a node's endpoint.
+/// A user function that customises a node's tonic endpoint.
 #[derive(Clone)]
 pub(crate) struct Adjustment(pub(crate) Arc<Adjust>);
 

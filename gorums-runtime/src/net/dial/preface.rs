@@ -15,41 +15,38 @@ use tokio::task::coop::unconstrained;
 use crate::net::io::{BoxedConnection, Frames, LargeTransfer, Turns};
 use crate::net::tls::TlsError;
 
-/// What a client says first in HTTP/2. Servers answer it with their settings.
+/// The HTTP/2 client preface. The server responds with a SETTINGS frame.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// The first byte of a server in HTTP/2: that of the length of a frame, which is 0 in all frames that may be the first one.
-const HTTP2: u8 = 0;
+/// The first byte from an HTTP/2 server: the high byte of a frame length, which is 0 for the first frame.
+const SETTINGS_FIRST_BYTE: u8 = 0;
 
-/// The first byte of an alert of TLS.
+/// The first byte of a TLS alert.
 const TLS_ALERT: u8 = 0x15;
 
 /// More than the settings and pings that a server sends on an unused connection.
 const MAX_READ_AHEAD_BYTES: usize = 4096;
 
-/// A connection on which the client has sent its preface, and the node has answered in HTTP/2. HTTP/2 itself still writes
-/// the preface and reads the answer.
+/// A connection on which the server has responded to the HTTP/2 preface. h2 still performs its own handshake, so this
+/// type discards h2's preface and replays the server's first bytes.
 pub(crate) struct Begun {
     connection: BoxedConnection,
-    /// How many bytes of the preface HTTP/2 has not written yet.
-    unwritten: usize,
+    /// The bytes of h2's preface that remain to be discarded.
+    preface_to_skip: usize,
     /// The bytes that were received before HTTP/2 took the connection over.
     unread: Vec<u8>,
     given_up: Arc<GivenUp>,
-    turns: Turns,
-    /// Of a connection that carries nothing else, for as long as it lasts.
-    large: Option<LargeTransfer>,
-    frames: Frames,
-    /// Who is told when the node retires the connection. `None` once that is done.
-    retirements: Option<watch::Sender<()>>,
+    budget: Turns,
+    /// Set if the connection is dedicated to bulk transfers.
+    bulk: Option<LargeTransfer>,
+    detector: Frames,
+    /// Notified of the first GOAWAY, and `None` afterwards.
+    on_goaway: Option<watch::Sender<()>>,
 }
 
 impl Begun {
-    /// Begins HTTP/2 on `connection`, and waits for the node to do so.
-    ///
-    /// # Errors
-    ///
-    /// If the node closes the connection, or answers in another protocol.
+    /// Sends the preface and waits for the first response byte. Fails if the node closes the connection or uses another
+    /// protocol.
     pub(super) async fn begin(mut connection: BoxedConnection) -> io::Result<Self> {
         let written = async {
             connection.write_all(PREFACE).await?;
@@ -60,27 +57,27 @@ impl Begun {
         let reading = connection.read(&mut first);
         let read = match written {
             Ok(()) => reading.await,
-            // The node may have said why before it closed the connection.
+            // The node may have sent a TLS alert before closing.
             Err(error) => match reading.now_or_never() {
                 Some(Ok(1)) => Ok(1),
-                Some(Err(said)) if TlsError::is_in(&said) => Err(said),
+                Some(Err(alert)) if TlsError::is_in(&alert) => Err(alert),
                 _ => Err(error),
             },
         };
         match (read, first) {
             (Ok(0), _) => Err(closed()),
-            (Ok(_), [HTTP2]) => Ok(Self {
+            (Ok(_), [SETTINGS_FIRST_BYTE]) => Ok(Self {
                 connection,
-                unwritten: PREFACE.len(),
-                unread: vec![HTTP2],
+                preface_to_skip: PREFACE.len(),
+                unread: vec![SETTINGS_FIRST_BYTE],
                 given_up: Arc::default(),
-                turns: Turns::default(),
-                large: None,
-                frames: Frames::default(),
-                retirements: None,
+                budget: Turns::default(),
+                bulk: None,
+                detector: Frames::default(),
+                on_goaway: None,
             }),
             (Ok(_), [TLS_ALERT]) => Err(refused(TlsError::Required)),
-            (Ok(_), _) => Err(refused(Foreign)),
+            (Ok(_), _) => Err(refused(NotHttp2)),
             (Err(error), _) => Err(match error.kind() {
                 io::ErrorKind::BrokenPipe
                 | io::ErrorKind::ConnectionReset
@@ -102,37 +99,37 @@ impl Begun {
         self.given_up.check().is_ok() && !Frames::default().pass(&self.unread)
     }
 
-    /// The connection, for large transfers.
+    /// Dedicates the connection to bulk transfers.
     pub(crate) fn for_large(mut self) -> Self {
-        self.large = Some(self.turns.begin_large());
+        self.bulk = Some(self.budget.begin_large());
         self
     }
 
-    /// The connection, which tells `retirements` when the node retires it.
-    pub(crate) fn watched(mut self, retirements: watch::Sender<()>) -> Self {
-        self.retirements = Some(retirements);
+    /// Notifies `on_goaway` when the node sends GOAWAY.
+    pub(crate) fn watched(mut self, on_goaway: watch::Sender<()>) -> Self {
+        self.on_goaway = Some(on_goaway);
         self
     }
 
-    /// Notes what the node has sent.
-    fn note_read(&mut self, bytes: &[u8]) {
-        if self.retirements.is_some()
-            && self.frames.pass(bytes)
-            && let Some(retirements) = self.retirements.take()
+    /// Scans received bytes for GOAWAY.
+    fn scan(&mut self, bytes: &[u8]) {
+        if self.on_goaway.is_some()
+            && self.detector.pass(bytes)
+            && let Some(on_goaway) = self.on_goaway.take()
         {
-            retirements.send_replace(());
+            on_goaway.send_replace(());
         }
     }
 
-    /// By which the connection can be given up.
+    /// Returns the signal that aborts the connection.
     pub(super) fn given_up(&self) -> &Arc<GivenUp> {
         &self.given_up
     }
 
-    /// Takes what HTTP/2 writes of the preface, which is sent already. Returns how many bytes these are.
+    /// Discards the part of `bytes` that repeats the preface, and returns its length.
     fn skip(&mut self, bytes: &[u8]) -> usize {
-        let skipped = bytes.len().min(self.unwritten);
-        self.unwritten -= skipped;
+        let skipped = bytes.len().min(self.preface_to_skip);
+        self.preface_to_skip -= skipped;
         skipped
     }
 }
@@ -148,14 +145,14 @@ impl AsyncRead for Begun {
             let mut unread = std::mem::take(&mut self.unread);
             self.unread = unread.split_off(unread.len().min(buffer.remaining()));
             buffer.put_slice(&unread);
-            self.note_read(&unread);
+            self.scan(&unread);
             return Poll::Ready(Ok(()));
         }
         let before = buffer.filled().len();
         let read = self.connection.as_mut().poll_read(cx, buffer);
         let bytes = &buffer.filled()[before..];
-        self.turns.count_moved(cx, bytes.len());
-        self.note_read(bytes);
+        self.budget.count_moved(cx, bytes.len());
+        self.scan(bytes);
         if read.is_pending() {
             self.given_up.register(cx.waker())?;
         }
@@ -169,11 +166,11 @@ impl AsyncWrite for Begun {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        if self.unwritten > 0 {
+        if self.preface_to_skip > 0 {
             return Poll::Ready(Ok(self.skip(bytes)));
         }
         let written = self.connection.as_mut().poll_write(cx, bytes);
-        self.turns.count_written(cx, written)
+        self.budget.count_written(cx, written)
     }
 
     fn poll_write_vectored(
@@ -181,12 +178,12 @@ impl AsyncWrite for Begun {
         cx: &mut Context<'_>,
         bytes: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        if self.unwritten > 0 {
+        if self.preface_to_skip > 0 {
             let skipped = bytes.iter().map(|slice| self.skip(slice)).sum();
             return Poll::Ready(Ok(skipped));
         }
         let written = self.connection.as_mut().poll_write_vectored(cx, bytes);
-        self.turns.count_written(cx, written)
+        self.budget.count_written(cx, written)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -202,16 +199,16 @@ impl AsyncWrite for Begun {
     }
 }
 
-/// What answers at the node's address speaks another protocol.
+/// The server responded in a protocol other than HTTP/2.
 #[derive(Debug, thiserror::Error)]
 #[error("the node does not answer in HTTP/2; check that a gRPC server listens at its address")]
-struct Foreign;
+struct NotHttp2;
 
-fn refused(why: impl std::error::Error + Send + Sync + 'static) -> io::Error {
-    io::Error::new(io::ErrorKind::ConnectionRefused, why)
+fn refused(cause: impl std::error::Error + Send + Sync + 'static) -> io::Error {
+    io::Error::new(io::ErrorKind::ConnectionRefused, cause)
 }
 
-/// The node has closed a connection without a reason.
+/// The node closed the connection without sending anything.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "the connection was closed before the node sent anything; check that a gRPC server listens at its address, and whether it uses TLS"
@@ -237,12 +234,13 @@ impl GivenUp {
 
     /// Fails once the connection is given up.
     pub(super) fn check(&self) -> io::Result<()> {
-        match self.is_set.load(Ordering::Acquire) {
-            true => Err(io::Error::new(
+        if self.is_set.load(Ordering::Acquire) {
+            Err(io::Error::new(
                 io::ErrorKind::TimedOut,
                 "the node does not answer on the connection",
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 

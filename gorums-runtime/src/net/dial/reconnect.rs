@@ -1,4 +1,4 @@
-//! The attempts to connect to a node.
+//! Reconnection with back-off.
 
 use std::error::Error;
 use std::net::SocketAddr;
@@ -19,27 +19,27 @@ use crate::util::{AbortOnDrop, Mutex, Tasks};
 /// The age from which a connection is checked before its first use.
 const MAX_UNCHECKED_AGE: Duration = Duration::from_millis(50);
 
-/// Makes the connections to one node, and spaces out attempts after failures.
+/// The source of all connections to one node. It backs off after failures.
 ///
-/// An attempt succeeds when the node has begun HTTP/2. Something may accept connections in place of a node that is down,
-/// or the node may refuse the client's certificate after it has accepted the connection.
+/// An attempt succeeds only when the node responds in HTTP/2: a proxy may accept connections for a node that is down,
+/// and a node may reject the client's certificate after accepting.
 #[derive(Clone, Debug)]
-pub(crate) struct Attempts(Arc<AttemptLog>);
+pub(crate) struct Attempts(Arc<Inner>);
 
 #[derive(Debug)]
-struct AttemptLog {
+struct Inner {
     dial: Dial,
     backoff: Backoff,
     tasks: Tasks,
-    state: Mutex<AttemptState>,
+    state: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
-struct AttemptState {
+struct State {
     /// How the latest attempt has failed. `None` if it has not.
     failure: Option<Failure>,
-    /// The connections that were made and still exist.
-    made: Vec<(SocketAddr, Weak<GivenUp>)>,
+    /// The address and abort signal of each open connection.
+    connections: Vec<(SocketAddr, Weak<GivenUp>)>,
     /// The identity that the node proved on the latest connection.
     proved: ProvedIdentity,
     /// When the latest connection was established.
@@ -56,7 +56,7 @@ struct Failure {
 
 impl Attempts {
     pub(crate) fn new(node: &NodeAddress, options: &ConnectionOptions, tasks: Tasks) -> Self {
-        Self(Arc::new(AttemptLog {
+        Self(Arc::new(Inner {
             dial: Dial::new(node, options),
             backoff: options.backoff,
             tasks,
@@ -64,7 +64,7 @@ impl Attempts {
         }))
     }
 
-    /// Makes a connection. While the back-off lasts, returns the failure of the latest attempt instead.
+    /// Opens a connection. During back-off, returns the last attempt's error instead.
     pub(crate) async fn connect(&self) -> io::Result<Begun> {
         loop {
             let failure = self.0.state.lock().failure.clone();
@@ -84,17 +84,17 @@ impl Attempts {
         }
     }
 
-    /// Dials in a task of its own, so that the attempt ends in time even if the call that needs it is cancelled. Returns
+    /// Dials in a separate task, so that the attempt finishes even if this future is no longer polled. Returns
     /// the connection and the time at which it was established, or `None` if the attempt fails.
     async fn attempt(&self) -> io::Result<Option<(Begun, Instant)>> {
-        let (tell, outcome) = oneshot::channel();
+        let (sender, outcome) = oneshot::channel();
         let attempts = self.clone();
         let _attempt = AbortOnDrop(self.0.tasks.spawn(async move {
             let outcome = attempts.0.dial.once().await;
             let connection = outcome.map_err(|cause| attempts.fail(cause)).ok();
             let connection = connection.map(|established| attempts.succeed(established));
             // Fails only if the node was dropped.
-            let _ = tell.send(connection.map(|connection| (connection, Instant::now())));
+            let _ = sender.send(connection.map(|connection| (connection, Instant::now())));
         }));
         outcome
             .await
@@ -122,7 +122,7 @@ impl Attempts {
         }
     }
 
-    /// Notes that an attempt has failed.
+    /// Records a failed attempt.
     fn fail(&self, cause: io::Error) {
         let mut state = self.0.state.lock();
         let before = state.failure.as_ref().map_or(0, |failure| failure.count);
@@ -136,12 +136,14 @@ impl Attempts {
         });
     }
 
-    /// Gives up all connections, because the node does not answer on them. The next one leads to another IP address of the
-    /// node, if there is any.
+    /// Aborts all connections. The next attempt prefers another of the node's IP addresses.
     pub(crate) fn give_up(&self) {
         self.0.dial.give_up();
-        let made = std::mem::take(&mut self.0.state.lock().made);
-        for given_up in made.iter().filter_map(|(_, given_up)| given_up.upgrade()) {
+        let connections = std::mem::take(&mut self.0.state.lock().connections);
+        for given_up in connections
+            .iter()
+            .filter_map(|(_, given_up)| given_up.upgrade())
+        {
             given_up.set();
         }
     }
@@ -153,7 +155,7 @@ impl Attempts {
             return false;
         };
         let mut state = self.0.state.lock();
-        state.made.retain(|(address, given_up)| {
+        state.connections.retain(|(address, given_up)| {
             let Some(given_up) = given_up.upgrade() else {
                 return false;
             };
@@ -163,7 +165,7 @@ impl Attempts {
             }
             is_current
         });
-        state.made.is_empty()
+        state.connections.is_empty()
     }
 
     /// Returns the identity that the node proved on the latest connection.
@@ -171,7 +173,7 @@ impl Attempts {
         self.0.state.lock().proved
     }
 
-    /// Notes that a connection is established.
+    /// Records a new connection.
     fn succeed(&self, established: Established) -> Begun {
         let Established {
             connection,
@@ -181,20 +183,22 @@ impl Attempts {
         let mut state = self.0.state.lock();
         state.failure = None;
         state.connected = Some(Instant::now());
-        state.made.retain(|(_, before)| before.strong_count() > 0);
         state
-            .made
+            .connections
+            .retain(|(_, before)| before.strong_count() > 0);
+        state
+            .connections
             .push((address, Arc::downgrade(connection.given_up())));
         state.proved = proved;
         connection
     }
 
-    /// The IP address that was connected to last. `None` if there was no connection yet.
+    /// Returns the IP address of the most recent connection, if any.
     pub(crate) fn reached(&self) -> Option<SocketAddr> {
         self.0.dial.reached()
     }
 
-    /// When the latest connection was established; `None` if there was none yet.
+    /// Returns when the most recent connection was established, if any.
     pub(crate) fn connected(&self) -> Option<Instant> {
         self.0.state.lock().connected
     }
@@ -202,21 +206,21 @@ impl Attempts {
 
 impl Failure {
     fn shared(self) -> io::Error {
-        io::Error::new(self.cause.kind(), Shared(self.cause))
+        io::Error::new(self.cause.kind(), SharedError(self.cause))
     }
 }
 
-/// An error that several calls fail with.
+/// A connection error shared by several calls.
 #[derive(Debug)]
-struct Shared(Arc<io::Error>);
+struct SharedError(Arc<io::Error>);
 
-impl fmt::Display for Shared {
+impl fmt::Display for SharedError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
 }
 
-impl Error for Shared {
+impl Error for SharedError {
     fn source(&self) -> Option<&(dyn Error + 'static)> {
         let inner = self.0.get_ref();
         inner.map(|inner| inner as &(dyn Error + 'static))

@@ -1,4 +1,4 @@
-//! Resolves the names of nodes.
+//! Name resolution.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -13,19 +13,19 @@ use crate::util::{Panicked, debug_fields, guarded};
 
 type Resolve = dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> + Send + Sync;
 
-/// Stands for the IP address of what has none.
-const ANY: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
+/// The address passed to connectors that do not use one.
+const PLACEHOLDER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
-/// Finds the IP addresses of nodes, with the system's resolver or with a function of the user.
+/// A function that resolves host names: the system's by default, or supplied by the user.
 #[derive(Clone)]
 pub(crate) struct Resolver(Arc<Resolve>);
 
 impl Resolver {
-    /// The system's resolver.
+    /// Returns the operating system's resolver.
     pub(crate) fn system() -> Self {
         Self(Arc::new(|name| {
             async move {
-                // The system wants an IPv6 address with a zone without its brackets.
+                // `getaddrinfo` expects a scoped IPv6 address without brackets.
                 let scoped = name.strip_prefix('[').and_then(|it| it.rsplit_once("]:"));
                 let port = scoped.and_then(|(_, port)| port.parse().ok());
                 Ok(match (scoped, port) {
@@ -37,12 +37,14 @@ impl Resolver {
         }))
     }
 
-    /// Resolves nothing, for a connector that needs no address.
+    /// Returns a resolver for connectors that ignore the address.
     pub(crate) fn unneeded() -> Self {
-        Self(Arc::new(|_| std::future::ready(Ok(vec![ANY])).boxed()))
+        Self(Arc::new(|_| {
+            std::future::ready(Ok(vec![PLACEHOLDER])).boxed()
+        }))
     }
 
-    /// Resolves names with `resolve`. A panic of `resolve` is a failed attempt.
+    /// Wraps the user's `resolve` function. A panic in it fails the attempt.
     pub(crate) fn new<F, Fut>(resolve: F) -> Self
     where
         F: Fn(String) -> Fut + Send + Sync + 'static,
@@ -65,28 +67,25 @@ impl Resolver {
         }))
     }
 
-    /// The IP addresses of `address`, in the order in which to try them. There is at least one.
-    ///
-    /// # Errors
-    ///
-    /// If the name cannot be resolved.
+    /// Resolves `address` to at least one IP address, in order of preference.
     pub(crate) async fn resolve(&self, address: &Address) -> io::Result<Vec<SocketAddr>> {
         let name = match address {
             Address::Socket(socket) => return Ok(vec![*socket]),
             Address::Name { name, .. } => name,
-            // Its connector needs no IP address.
+            // The Unix connector ignores the IP address.
             #[cfg(unix)]
-            Address::Unix(_) => return Ok(vec![ANY]),
+            Address::Unix(_) => return Ok(vec![PLACEHOLDER]),
         };
         let resolved = (self.0)(name.clone()).await.map_err(|error| {
             io::Error::new(error.kind(), format!("cannot resolve {name}: {error}"))
         })?;
-        match resolved.is_empty() {
-            true => Err(io::Error::new(
+        if resolved.is_empty() {
+            Err(io::Error::new(
                 io::ErrorKind::NotFound,
                 format!("{name} has no IP address"),
-            )),
-            false => Ok(resolved),
+            ))
+        } else {
+            Ok(resolved)
         }
     }
 }
@@ -97,7 +96,7 @@ debug_fields!(Resolver, |_| {});
 mod tests {
     #[cfg(target_os = "linux")]
     #[tokio::test]
-    async fn an_ipv6_address_may_have_a_zone() {
+    async fn resolves_scoped_ipv6_address() {
         use super::{Address, Resolver, SocketAddr};
 
         let address = Address::parse("[fe80::1%lo]:80").expect("an address");

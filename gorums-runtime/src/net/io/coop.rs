@@ -1,4 +1,4 @@
-//! Turns of connections that move many bytes.
+//! Makes busy connections yield, by charging their bytes to tokio's cooperative budget.
 
 use std::io;
 use std::sync::Arc;
@@ -8,44 +8,42 @@ use std::task::{Context, Poll};
 use http::Extensions;
 use tokio::task::coop::poll_proceed;
 
-/// So many bytes count as one operation of tokio's cooperative budget, of which a task has 128 in each poll.
-const OPERATION: usize = 1024;
+/// The bytes that cost one unit of tokio's cooperative budget. A task has 128 units per poll.
+const BYTES_PER_UNIT: usize = 1024;
 
-/// The same while a large transfer is on its way. Shorter turns cost calls of 64 KiB an eighth of their rate, and the
-/// calls beside a transfer gain little by turns that are shorter still.
-const SHORT_OPERATION: usize = OPERATION / 2;
+/// The bytes per unit during a bulk transfer. Always using this value would cost 64 KiB calls an eighth of their
+/// throughput, and a lower one barely helps concurrent calls.
+const BULK_BYTES_PER_UNIT: usize = BYTES_PER_UNIT / 2;
 
-/// For how long the task of a connection moves bytes before other tasks have their turn: 128 KiB, or 64 KiB while there
-/// are large transfers. Clones are those of the same connection.
+/// A connection's I/O budget: its task yields after 128 KiB, or 64 KiB during a bulk transfer. Clones share the state.
 ///
-/// tokio itself counts reads and writes, of which one can move much more.
+/// tokio itself counts only reads and writes, regardless of their size.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Turns {
-    /// How many large transfers are on their way.
-    large: Arc<AtomicUsize>,
+    /// The number of bulk transfers in progress.
+    bulk_transfers: Arc<AtomicUsize>,
 }
 
-/// A large transfer. Dropping it ends it.
+/// A guard that marks a bulk transfer as in progress.
 #[derive(Debug)]
 pub(crate) struct LargeTransfer(Turns);
 
 impl Turns {
-    /// Begins a large transfer.
     pub(crate) fn begin_large(&self) -> LargeTransfer {
-        self.large.fetch_add(1, Ordering::Relaxed);
+        self.bulk_transfers.fetch_add(1, Ordering::Relaxed);
         LargeTransfer(self.clone())
     }
 
-    /// Counts the bytes that the connection has moved against its task's budget.
+    /// Charges transferred bytes to the current task's budget.
     pub(crate) fn count_moved(&self, cx: &mut Context<'_>, bytes: usize) {
-        let operation = match self.large.load(Ordering::Relaxed) {
-            0 => OPERATION,
-            _ => SHORT_OPERATION,
+        let bytes_per_unit = match self.bulk_transfers.load(Ordering::Relaxed) {
+            0 => BYTES_PER_UNIT,
+            _ => BULK_BYTES_PER_UNIT,
         };
-        for _ in 0..bytes / operation {
+        for _ in 0..bytes / bytes_per_unit {
             match poll_proceed(cx) {
                 Poll::Ready(budget) => budget.made_progress(),
-                // The next operation on the connection is put off, and the task is woken for it.
+                // The budget is exhausted, so the next I/O operation yields.
                 Poll::Pending => return,
             }
         }
@@ -66,15 +64,15 @@ impl Turns {
 
 impl Drop for LargeTransfer {
     fn drop(&mut self) {
-        self.0.large.fetch_sub(1, Ordering::Relaxed);
+        self.0.bulk_transfers.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-/// Makes the request with these extensions a large transfer of its connection, until they are dropped. Of a connection
-/// without turns, it is none.
+/// Marks a request as a bulk transfer until its `extensions` are dropped. Does nothing if its connection has no I/O
+/// budget.
 pub(crate) fn begin_large(extensions: &mut Extensions) {
-    if let Some(turns) = extensions.get::<Turns>() {
-        let transfer = Arc::new(turns.begin_large());
+    if let Some(budget) = extensions.get::<Turns>() {
+        let transfer = Arc::new(budget.begin_large());
         extensions.insert(transfer);
     }
 }
@@ -88,42 +86,42 @@ mod tests {
 
     use super::*;
 
-    /// Moves bytes, and says whether the task's turn goes on.
-    async fn moved(turns: &Turns, bytes: usize) -> bool {
+    /// Charges `bytes`, and returns whether the task has budget left.
+    async fn has_budget_after(budget: &Turns, bytes: usize) -> bool {
         poll_fn(|cx| {
-            turns.count_moved(cx, bytes);
+            budget.count_moved(cx, bytes);
             Poll::Ready(has_budget_remaining())
         })
         .await
     }
 
     #[tokio::test]
-    async fn a_task_that_has_moved_many_bytes_has_used_its_turn_up() {
-        let turns = Turns::default();
-        assert!(moved(&turns, OPERATION - 1).await);
-        assert!(moved(&turns, 100 * OPERATION).await);
-        assert!(!moved(&turns, 100 * OPERATION).await);
+    async fn transferred_bytes_exhaust_task_budget() {
+        let budget = Turns::default();
+        assert!(has_budget_after(&budget, BYTES_PER_UNIT - 1).await);
+        assert!(has_budget_after(&budget, 100 * BYTES_PER_UNIT).await);
+        assert!(!has_budget_after(&budget, 100 * BYTES_PER_UNIT).await);
         yield_now().await;
-        assert!(moved(&turns, OPERATION).await);
+        assert!(has_budget_after(&budget, BYTES_PER_UNIT).await);
     }
 
     #[tokio::test]
-    async fn a_turn_is_half_as_long_until_the_last_request_with_a_stream_is_dropped() {
-        let turns = Turns::default();
-        let bytes = 100 * OPERATION;
+    async fn budget_is_halved_during_bulk_transfers() {
+        let budget = Turns::default();
+        let bytes = 100 * BYTES_PER_UNIT;
         let requests = [(); 2].map(|()| {
             let mut request = Extensions::new();
-            request.insert(turns.clone());
+            request.insert(budget.clone());
             begin_large(&mut request);
             request
         });
         for request in requests {
             yield_now().await;
-            assert!(!moved(&turns, bytes).await);
+            assert!(!has_budget_after(&budget, bytes).await);
             drop(request);
         }
         yield_now().await;
-        assert!(moved(&turns, bytes).await);
+        assert!(has_budget_after(&budget, bytes).await);
         begin_large(&mut Extensions::new());
     }
 }

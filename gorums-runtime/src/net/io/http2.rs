@@ -1,55 +1,55 @@
 //! HTTP/2 frame and window sizes, and GOAWAY detection.
 
-/// The most bytes in one frame of HTTP/2, which servers and clients announce to each other. Each frame is written by
-/// itself. With HTTP/2's default of 16 KiB, `bench/` makes a sixth fewer calls of 1 KiB per second (64 in flight).
+/// The maximum HTTP/2 frame size that both ends announce. h2 0.4 writes each frame separately, so the default of 16 KiB
+/// costs a sixth of the throughput (1 KiB calls, 64 in flight).
 pub(crate) const MAX_FRAME: u32 = 128 * 1024;
 
-/// How many bytes a connection has to accept before they are read, so that a stream whose window has `stream` bytes holds
-/// back whoever sends many small messages.
+/// Returns the connection window for a stream window of `stream` bytes.
 ///
-/// h2 counts an unread frame of less than 256 bytes by what it has less, and closes the connection when these counts exceed
-/// half of the connection's window. A frame of 20 bytes, the smallest that node streams have, counts 11.8 times its bytes.
+/// h2 0.4 charges `256 - len` bytes for each buffered DATA frame shorter than 256 bytes, and closes the connection when
+/// the charges exceed half the connection window. The smallest node stream frame has 20 bytes, and is charged 11.8
+/// times its size.
 pub(crate) const fn unread(stream: u32) -> u32 {
     24 * stream
 }
 
-/// The length of a frame's head: its own length in three bytes, its type, its flags, and its stream.
-const HEAD: usize = 9;
+/// The size of a frame header: length (3 bytes), type, flags and stream id (4 bytes).
+const FRAME_HEADER_BYTES: usize = 9;
 
-/// The type of a frame by which one end says that the connection takes no further requests.
+/// The frame type of GOAWAY.
 const GO_AWAY: u8 = 7;
 
-/// Finds out when one end of a connection retires it. HTTP/2 itself tells nobody who waits on a stream.
+/// A scanner for GOAWAY frames. h2 0.4 does not report a graceful GOAWAY to open streams.
 #[derive(Debug, Default)]
 pub(crate) struct Frames {
-    /// The beginning of a head, of which the rest has not passed yet.
-    head: [u8; HEAD],
-    passed: usize,
-    /// How many bytes of the present frame follow.
-    left: usize,
+    /// A partial frame header, of which `filled` bytes are valid.
+    header: [u8; FRAME_HEADER_BYTES],
+    filled: usize,
+    /// The payload bytes remaining in the current frame.
+    remaining: usize,
 }
 
 impl Frames {
-    /// Notes that `bytes` have passed. Returns whether the connection retires by them.
+    /// Scans the next bytes of the connection. Returns `true` if they complete the header of a GOAWAY frame.
     #[inline]
     pub(crate) fn pass(&mut self, mut bytes: &[u8]) -> bool {
-        let mut retires = false;
+        let mut found = false;
         while !bytes.is_empty() {
-            let skipped = self.left.min(bytes.len());
-            self.left -= skipped;
+            let skipped = self.remaining.min(bytes.len());
+            self.remaining -= skipped;
             bytes = &bytes[skipped..];
-            let taken = (HEAD - self.passed).min(bytes.len());
-            self.head[self.passed..][..taken].copy_from_slice(&bytes[..taken]);
-            self.passed += taken;
+            let taken = (FRAME_HEADER_BYTES - self.filled).min(bytes.len());
+            self.header[self.filled..][..taken].copy_from_slice(&bytes[..taken]);
+            self.filled += taken;
             bytes = &bytes[taken..];
-            if self.passed == HEAD {
-                let [a, b, c, kind, ..] = self.head;
-                self.left = u32::from_be_bytes([0, a, b, c]) as usize;
-                self.passed = 0;
-                retires |= kind == GO_AWAY;
+            if self.filled == FRAME_HEADER_BYTES {
+                let [a, b, c, kind, ..] = self.header;
+                self.remaining = u32::from_be_bytes([0, a, b, c]) as usize;
+                self.filled = 0;
+                found |= kind == GO_AWAY;
             }
         }
-        retires
+        found
     }
 }
 
@@ -58,18 +58,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_connection_retires_by_one_kind_of_frame_however_the_bytes_are_cut() {
+    fn goaway_is_detected_for_any_chunking() {
         let data = b"\0\0\x09\0\0\0\0\0\x01\0\0\x08\x07\0\0\0\0\0";
         let settings = b"\0\0\0\x04\x01\0\0\0\0";
         let go_away = b"\0\0\x08\x07\0\0\0\0\0\0\0\0\x01\0\0\0\0";
         let all = [&data[..], settings, go_away, settings].concat();
         for length in 1..=all.len() {
-            let mut frames = Frames::default();
-            let retired = all.chunks(length).map(|bytes| frames.pass(bytes));
-            let retired: Vec<_> = retired.collect();
-            assert_eq!(retired.iter().filter(|retires| **retires).count(), 1);
-            let at = (data.len() + settings.len() + HEAD - 1) / length;
-            assert!(retired[at], "in pieces of {length}");
+            let mut detector = Frames::default();
+            let results = all.chunks(length).map(|bytes| detector.pass(bytes));
+            let results: Vec<_> = results.collect();
+            assert_eq!(results.iter().filter(|found| **found).count(), 1);
+            let at = (data.len() + settings.len() + FRAME_HEADER_BYTES - 1) / length;
+            assert!(results[at], "in pieces of {length}");
         }
     }
 }

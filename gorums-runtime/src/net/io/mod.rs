@@ -12,27 +12,27 @@ use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// A connection: it reads and writes bytes. Every type that has the four supertraits implements it.
+/// A bidirectional byte stream. Implemented for every type that has the supertraits.
 pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection for T {}
 
 pub(crate) type BoxedConnection = Pin<Box<dyn Connection>>;
 
-/// Marks the requests that the process itself has sent, over a connection that does not leave it.
+/// A request extension that marks requests from a process to itself.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct InProcess;
 
-/// What is around another connection, and takes part in all that happens on it. [`Wrapped`] makes a connection of it.
+/// Middleware around every I/O operation of a connection. [`Wrapped`] turns it into a connection.
 pub(crate) trait Wrapper: Send + Unpin + 'static {
-    /// Performs `operation` on the connection within.
+    /// Performs `operation` on the inner connection.
     fn poll<T>(
         &mut self,
         cx: &mut Context<'_>,
         operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>>;
 
-    /// Whether the connection within can be written. Before, there is nothing to flush.
+    /// Returns whether the inner connection is established. Until then, flush and shutdown do nothing.
     fn is_open(&self) -> bool {
         true
     }
@@ -40,7 +40,7 @@ pub(crate) trait Wrapper: Send + Unpin + 'static {
     fn is_write_vectored(&self) -> bool;
 }
 
-/// A connection with something around it.
+/// An adapter that implements `AsyncRead` and `AsyncWrite` for a [`Wrapper`].
 pub(crate) struct Wrapped<W>(pub(crate) W);
 
 impl<W: Wrapper> AsyncRead for Wrapped<W> {
@@ -49,7 +49,7 @@ impl<W: Wrapper> AsyncRead for Wrapped<W> {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.0.poll(cx, |within, cx| within.poll_read(cx, buffer))
+        self.0.poll(cx, |inner, cx| inner.poll_read(cx, buffer))
     }
 }
 
@@ -59,7 +59,7 @@ impl<W: Wrapper> AsyncWrite for Wrapped<W> {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.0.poll(cx, |within, cx| within.poll_write(cx, bytes))
+        self.0.poll(cx, |inner, cx| inner.poll_write(cx, bytes))
     }
 
     fn poll_write_vectored(
@@ -68,7 +68,7 @@ impl<W: Wrapper> AsyncWrite for Wrapped<W> {
         bytes: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.0
-            .poll(cx, |within, cx| within.poll_write_vectored(cx, bytes))
+            .poll(cx, |inner, cx| inner.poll_write_vectored(cx, bytes))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -76,16 +76,18 @@ impl<W: Wrapper> AsyncWrite for Wrapped<W> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.0.is_open() {
-            true => self.0.poll(cx, |within, cx| within.poll_flush(cx)),
-            false => Poll::Ready(Ok(())),
+        if self.0.is_open() {
+            self.0.poll(cx, |inner, cx| inner.poll_flush(cx))
+        } else {
+            Poll::Ready(Ok(()))
         }
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.0.is_open() {
-            true => self.0.poll(cx, |within, cx| within.poll_shutdown(cx)),
-            false => Poll::Ready(Ok(())),
+        if self.0.is_open() {
+            self.0.poll(cx, |inner, cx| inner.poll_shutdown(cx))
+        } else {
+            Poll::Ready(Ok(()))
         }
     }
 }

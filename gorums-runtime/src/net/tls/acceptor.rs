@@ -1,4 +1,4 @@
-//! The server's end of a connection by TLS.
+//! The server side of a TLS connection.
 
 use std::any::Any;
 use std::io;
@@ -17,25 +17,25 @@ use super::credentials::RotatingCredentials;
 use super::diagnostics;
 use crate::net::io::{Connection, Wrapper};
 
-/// What is told of a client whose handshake fails: why, and its address, if it has one.
-pub(crate) type Refused = fn(&str, Option<SocketAddr>);
+/// A callback for failed handshakes. It receives the reason and the client's address.
+pub(crate) type OnFailure = fn(&str, Option<SocketAddr>);
 
-/// A connection whose TLS handshake is made when it is first read or written.
+/// A server connection that performs its TLS handshake on the first read or write.
 pub(crate) struct Accepted<C, T> {
     state: State<C>,
-    peer: AcceptedPeer<T>,
-    refused: Refused,
+    peer: TlsPeer<T>,
+    on_failure: OnFailure,
 }
 
 enum State<C> {
-    ShakingHands(tokio_rustls::Accept<C>),
+    Handshaking(tokio_rustls::Accept<C>),
     Open(TlsStream<C>),
     Failed,
 }
 
-/// Who is at the other end of a connection by TLS.
+/// The client's connection info and certificates.
 #[derive(Clone, Debug)]
-pub(crate) struct AcceptedPeer<T>(Arc<PeerParts<T>>);
+pub(crate) struct TlsPeer<T>(Arc<PeerParts<T>>);
 
 #[derive(Debug)]
 struct PeerParts<T> {
@@ -50,13 +50,12 @@ struct Handshake<T> {
     certificates: PeerCertificates,
 }
 
-/// The certificates that a client presented, its own first, among the extensions of its requests. There are none if it
-/// presented none.
+/// A request extension with the client's certificate chain, leaf first. It is empty for an anonymous client.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerCertificates(pub(crate) Arc<[PeerCertificate]>);
 
-impl<T: Clone + Send + Sync + 'static> AcceptedPeer<T> {
-    /// Adds the properties of the connection, as tonic has them, and the client's certificates to the extensions of a request.
+impl<T: Clone + Send + Sync + 'static> TlsPeer<T> {
+    /// Adds tonic's connection info and the client's certificates to a request's extensions.
     pub(crate) fn reveal(&self, extensions: &mut Extensions) {
         extensions.insert(self.0.connection.clone());
         if let Some(Handshake { info, certificates }) = self.0.handshake.get() {
@@ -71,49 +70,52 @@ where
     C: Connection + Connected<ConnectInfo = T>,
     T: Clone + Send + Sync + 'static,
 {
-    /// Shakes hands on `connection`, with credentials that have a certificate. If that fails, `refused` is called.
-    pub(crate) fn new(connection: C, credentials: &RotatingCredentials, refused: Refused) -> Self {
-        let peer = AcceptedPeer(Arc::new(PeerParts {
+    /// Wraps `connection`. The credentials must include a certificate.
+    pub(crate) fn new(
+        connection: C,
+        credentials: &RotatingCredentials,
+        on_failure: OnFailure,
+    ) -> Self {
+        let peer = TlsPeer(Arc::new(PeerParts {
             connection: connection.connect_info(),
             handshake: OnceLock::new(),
         }));
         let state = match credentials.current().server() {
             Ok(config) => {
                 let acceptor = TlsAcceptor::from(Arc::clone(config));
-                State::ShakingHands(acceptor.accept(connection))
+                State::Handshaking(acceptor.accept(connection))
             }
-            // A server is not set up with such credentials, nor are its own replaced by such.
+            // Unreachable: server setup and rotation both reject credentials without a certificate.
             Err(_) => State::Failed,
         };
         Self {
             state,
             peer,
-            refused,
+            on_failure,
         }
     }
 
-    /// Who is at the other end.
-    pub(crate) fn peer(&self) -> &AcceptedPeer<T> {
+    pub(crate) fn peer(&self) -> &TlsPeer<T> {
         &self.peer
     }
 
-    /// The connection, once the handshake is complete.
+    /// Drives the handshake, and returns the stream once it is complete.
     fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Pin<&mut TlsStream<C>>>> {
-        if let State::ShakingHands(accept) = &mut self.state {
+        if let State::Handshaking(accept) = &mut self.state {
             let outcome = ready!(Pin::new(accept).poll(cx));
             self.state = State::Failed;
             let opened = outcome.and_then(|stream| self.open(stream));
             if let Err(error) = opened {
-                // A client that goes away is not reported: load balancers only look whether the port is open.
+                // Do not report plain disconnects, such as a load balancer's port checks.
                 if error.kind() == io::ErrorKind::InvalidData {
-                    (self.refused)(&diagnostics::at_server(&error), self.address());
+                    (self.on_failure)(&diagnostics::server_error(&error), self.address());
                 }
                 return Poll::Ready(Err(error));
             }
         }
         Poll::Ready(match &mut self.state {
             State::Open(stream) => Ok(Pin::new(stream)),
-            State::ShakingHands(_) | State::Failed => Err(io::ErrorKind::NotConnected.into()),
+            State::Handshaking(_) | State::Failed => Err(io::ErrorKind::NotConnected.into()),
         })
     }
 
@@ -123,7 +125,7 @@ where
             certificates: PeerCertificates(PeerCertificate::parse_all(chain)?.into()),
             info: stream.connect_info(),
         };
-        // Nothing else sets it.
+        // Cannot fail: a connection has one handshake.
         let _ = self.peer.0.handshake.set(handshake);
         self.state = State::Open(stream);
         Ok(())

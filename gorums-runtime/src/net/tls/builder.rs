@@ -15,12 +15,11 @@ use super::certificate::PeerCertificate;
 use super::credentials::{Client, Credentials, CredentialsParts};
 use super::credentials_error::{BoxError, CredentialsError};
 use super::pem::{self, certificates};
-use super::verify::SignedByAuthority;
+use super::verify::ChainVerifier;
 
-/// The protocol that is spoken over TLS: HTTP/2.
-const HTTP2: &[u8] = b"h2";
+const ALPN_H2: &[u8] = b"h2";
 
-/// Sets up [`Credentials`].
+/// A builder for [`Credentials`].
 ///
 /// ```no_run
 /// # fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -29,7 +28,7 @@ const HTTP2: &[u8] = b"h2";
 /// let authorities = std::fs::read("ca.pem")?;
 /// // A client without a certificate of its own.
 /// let client = Credentials::builder().authorities(&authorities).build()?;
-/// // A server that asks its clients for none.
+/// // A server that does not request client certificates.
 /// let server = Credentials::builder()
 ///     .certificate(std::fs::read("replica.pem")?, std::fs::read("replica.key")?)
 ///     .build()?;
@@ -37,9 +36,9 @@ const HTTP2: &[u8] = b"h2";
 /// # }
 /// ```
 #[derive(Clone, Default)]
-#[must_use = "a builder does nothing until it builds"]
+#[must_use = "a builder does nothing until `build` is called"]
 pub struct CredentialsBuilder {
-    own: Option<OwnPem>,
+    identity: Option<IdentityPem>,
     authorities: Vec<Vec<u8>>,
     #[cfg(any(feature = "tls-native-roots", feature = "tls-webpki-roots"))]
     trusts_public: bool,
@@ -49,60 +48,62 @@ pub struct CredentialsBuilder {
 
 /// A certificate and its key, in PEM.
 #[derive(Clone)]
-struct OwnPem {
+struct IdentityPem {
     certificate: Vec<u8>,
     key: Vec<u8>,
 }
 
-/// A certificate, those that lead to its authority, and its key.
-struct Own {
+/// A certificate chain, leaf first, and its private key.
+struct Identity {
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 }
 
 impl CredentialsBuilder {
-    /// Presents this certificate, in PEM, to the other end. It may be followed by those that lead to its authority.
+    /// Sets the certificate and private key, both in PEM. Intermediate certificates may follow the leaf certificate.
     pub fn certificate(mut self, certificate: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Self {
-        self.own = Some(OwnPem {
+        self.identity = Some(IdentityPem {
             certificate: certificate.as_ref().to_vec(),
             key: key.as_ref().to_vec(),
         });
         self
     }
 
-    /// Trusts the authorities with these certificates, in PEM, besides those of earlier calls.
+    /// Adds one or more trusted CA certificates, in PEM.
     pub fn authorities(mut self, authorities: impl AsRef<[u8]>) -> Self {
         self.authorities.push(authorities.as_ref().to_vec());
         self
     }
 
-    /// Also trusts the authorities of the platform, with the crate's feature `tls-native-roots`, and of Mozilla, with
-    /// `tls-webpki-roots`.
+    /// Also trusts the platform's root certificates (feature `tls-native-roots`) and Mozilla's (feature
+    /// `tls-webpki-roots`).
     #[cfg(any(feature = "tls-native-roots", feature = "tls-webpki-roots"))]
     pub fn public_authorities(mut self) -> Self {
         self.trusts_public = true;
         self
     }
 
-    /// Expects `name`, a DNS name or an IP address, in the certificates of all servers, in place of the host in each
-    /// server's address. Of members of a system, the id is expected instead.
+    /// Verifies every server's certificate against `name`, a DNS name or IP address, instead of the host in its
+    /// address. System members are verified by node id and ignore this.
     pub fn server_name(mut self, name: impl Into<String>) -> Self {
         self.server_name = Some(name.into());
         self
     }
 
-    /// Lets clients connect that present no certificate. A certificate that a client does present still has to be valid.
-    /// Has no effect on a server without authorities, which asks for none, and on systems.
+    /// Allows clients to connect without a certificate. A certificate that is presented must still be valid.
+    ///
+    /// This has no effect on systems, or on a server without trusted CAs, which never requests client certificates.
     pub fn optional_client_certificates(mut self) -> Self {
         self.allow_anonymous = true;
         self
     }
 
-    /// Reads the credentials.
+    /// Parses the certificates and key, and builds the credentials.
     ///
     /// # Errors
     ///
-    /// If a certificate or the key cannot be read, they do not belong together, or the server name is not valid.
+    /// Fails if a certificate or the key is malformed, the key does not match the certificate, or the server name is
+    /// invalid.
     pub fn build(self) -> Result<Credentials, CredentialsError> {
         let mut roots = RootCertStore::empty();
         for pem in &self.authorities {
@@ -117,20 +118,23 @@ impl CredentialsBuilder {
             parsed.map_err(|_| CredentialsError::ServerName { name })
         });
         let server_name = server_name.transpose()?;
-        let own = self.own.as_ref().map(OwnPem::read).transpose()?;
-        let certificate = match own.as_ref().and_then(|own| own.chain.first()) {
+        let identity = self.identity.as_ref().map(IdentityPem::read).transpose()?;
+        let certificate = match identity
+            .as_ref()
+            .and_then(|identity| identity.chain.first())
+        {
             Some(first) => Some(PeerCertificate::parse(first).map_err(unreadable)?),
             None => None,
         };
         let roots = (!roots.is_empty()).then(|| Arc::new(roots));
         let client = match &roots {
-            Some(roots) => Some(client(roots, own.as_ref(), server_name)?),
+            Some(roots) => Some(client(roots, identity.as_ref(), server_name)?),
             None => None,
         };
         let server = |allow_anonymous| {
-            let config = own
+            let config = identity
                 .as_ref()
-                .map(|own| server(roots.clone(), own, allow_anonymous));
+                .map(|identity| server(roots.clone(), identity, allow_anonymous));
             config.transpose()
         };
         Ok(Credentials::new(CredentialsParts {
@@ -142,19 +146,22 @@ impl CredentialsBuilder {
     }
 }
 
-impl OwnPem {
-    fn read(&self) -> Result<Own, CredentialsError> {
+impl IdentityPem {
+    fn read(&self) -> Result<Identity, CredentialsError> {
         let chain = pem::certificates(&self.certificate).map_err(unreadable)?;
         let key = pem::private_key(&self.key).map_err(CredentialsError::Key)?;
-        let is_of_key = |certificate: &CertificateDer<'static>| {
+        let matches_key = |certificate: &CertificateDer<'static>| {
             let alone = vec![certificate.clone()];
             CertifiedKey::from_der(alone, key.clone_key(), &provider()).is_ok()
         };
-        match chain.iter().position(is_of_key) {
-            // If it is that of none, rustls says why.
-            None | Some(0) => Ok(Own { chain, key }),
+        match chain.iter().position(matches_key) {
+            // If no certificate matches the key, rustls reports that later.
+            None | Some(0) => Ok(Identity { chain, key }),
             Some(at) => {
-                let why = format!("that of the private key is number {} in its file", at + 1);
+                let why = format!(
+                    "the certificate that matches the private key is number {} in its file",
+                    at + 1
+                );
                 Err(unreadable(why))
             }
         }
@@ -167,22 +174,22 @@ fn unreadable(error: impl Into<BoxError>) -> CredentialsError {
 
 fn client(
     roots: &Arc<RootCertStore>,
-    own: Option<&Own>,
+    identity: Option<&Identity>,
     server_name: Option<ServerName<'static>>,
 ) -> Result<Client, CredentialsError> {
     let provider = provider();
     let hosts =
         WebPkiServerVerifier::builder_with_provider(Arc::clone(roots), Arc::clone(&provider));
     let hosts = hosts.build().map_err(unusable)?;
-    let members = SignedByAuthority {
+    let members = ChainVerifier {
         roots: Arc::clone(roots),
         provider,
     };
     Ok(Client {
-        to_hosts: connecting(hosts, own).map_err(unusable)?,
-        to_members: connecting(Arc::new(members), own).map_err(unusable)?,
+        to_hosts: client_config(hosts, identity).map_err(unusable)?,
+        to_members: client_config(Arc::new(members), identity).map_err(unusable)?,
         server_name,
-        has_certificate: own.is_some(),
+        has_certificate: identity.is_some(),
     })
 }
 
@@ -190,19 +197,21 @@ fn unusable(error: impl Into<BoxError>) -> CredentialsError {
     CredentialsError::Mismatch(error.into())
 }
 
-fn connecting(
+fn client_config(
     verifier: Arc<dyn ServerCertVerifier>,
-    own: Option<&Own>,
+    identity: Option<&Identity>,
 ) -> Result<Arc<ClientConfig>, rustls::Error> {
     let builder = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()?
         .dangerous()
         .with_custom_certificate_verifier(verifier);
-    let mut client = match own {
-        Some(own) => builder.with_client_auth_cert(own.chain.clone(), own.key.clone_key())?,
+    let mut client = match identity {
+        Some(identity) => {
+            builder.with_client_auth_cert(identity.chain.clone(), identity.key.clone_key())?
+        }
         None => builder.with_no_client_auth(),
     };
-    client.alpn_protocols = vec![HTTP2.to_vec()];
+    client.alpn_protocols = vec![ALPN_H2.to_vec()];
     // A resumed session would not verify the node's certificate again.
     client.resumption = Resumption::disabled();
     Ok(Arc::new(client))
@@ -210,7 +219,7 @@ fn connecting(
 
 fn server(
     roots: Option<Arc<RootCertStore>>,
-    own: &Own,
+    identity: &Identity,
     allow_anonymous: bool,
 ) -> Result<Arc<ServerConfig>, CredentialsError> {
     let builder = ServerConfig::builder_with_provider(provider())
@@ -228,9 +237,9 @@ fn server(
         }
         None => builder.with_no_client_auth(),
     };
-    let server = builder.with_single_cert(own.chain.clone(), own.key.clone_key());
+    let server = builder.with_single_cert(identity.chain.clone(), identity.key.clone_key());
     let mut server = server.map_err(unusable)?;
-    server.alpn_protocols = vec![HTTP2.to_vec()];
+    server.alpn_protocols = vec![ALPN_H2.to_vec()];
     // A resumed session would not verify the client's certificate again.
     server.session_storage = Arc::new(NoServerSessionStorage {});
     server.send_tls13_tickets = 0;
@@ -240,7 +249,7 @@ fn server(
 impl fmt::Debug for CredentialsBuilder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("CredentialsBuilder")
-            .field("has_certificate", &self.own.is_some())
+            .field("has_certificate", &self.identity.is_some())
             .field("server_name", &self.server_name)
             .finish_non_exhaustive()
     }
@@ -255,14 +264,14 @@ fn add_roots(roots: &mut RootCertStore, pem: &[u8]) -> Result<(), CredentialsErr
     Ok(())
 }
 
-/// Adds the authorities that the platform or Mozilla trusts, as the crate's features say.
+/// Adds the platform's or Mozilla's root certificates, depending on the enabled features.
 #[cfg(any(feature = "tls-native-roots", feature = "tls-webpki-roots"))]
 fn add_public_roots(roots: &mut RootCertStore) -> Result<(), CredentialsError> {
     #[cfg(feature = "tls-native-roots")]
     {
         let native = rustls_native_certs::load_native_certs();
         roots.add_parsable_certificates(native.certs);
-        // Mozilla's are enough.
+        // Missing platform roots are acceptable if Mozilla's are available.
         if roots.is_empty() && cfg!(not(feature = "tls-webpki-roots")) {
             let why = native.errors.into_iter().next();
             let why: BoxError = match why {
@@ -277,8 +286,8 @@ fn add_public_roots(roots: &mut RootCertStore) -> Result<(), CredentialsError> {
     Ok(())
 }
 
-/// Returns the process's cryptography provider, if one is installed, or else the default one. rustls itself panics if two
-/// are compiled in and none is installed, and a dependency may well have enabled the other one.
+/// Returns the process's installed crypto provider, or our default. rustls 0.23 panics if both providers are compiled
+/// in and none is installed, which any dependency can cause.
 fn provider() -> Arc<CryptoProvider> {
     let installed = CryptoProvider::get_default().cloned();
     installed.unwrap_or_else(|| Arc::new(default_provider()))
@@ -297,15 +306,15 @@ fn default_provider() -> CryptoProvider {
 mod tests {
     #[cfg(feature = "tls-webpki-roots")]
     #[test]
-    fn with_public_authorities_a_client_needs_none_of_its_own() {
+    fn public_roots_suffice_for_a_client() {
         use crate::net::tls::credentials::Credentials;
 
-        let nobody = Credentials::builder()
+        let empty = Credentials::builder()
             .build()
             .expect("there is nothing wrong");
-        nobody.check_client().expect_err("nobody is trusted");
-        let everybody = Credentials::builder().public_authorities().build();
-        everybody
+        empty.check_client().expect_err("nobody is trusted");
+        let public = Credentials::builder().public_authorities().build();
+        public
             .expect("valid")
             .check_client()
             .expect("they are trusted");

@@ -11,20 +11,20 @@ use super::date;
 use super::x509::{Certificate, Name};
 use crate::rpc::NodeId;
 
-/// What precedes a node's id in the URI by which a certificate proves it.
-const NODE: &str = "gorums://node/";
+/// The prefix of a URI name that proves a node id.
+const NODE_URI_PREFIX: &str = "gorums://node/";
 
-/// How many names a certificate may have. Authorities of the web sign a few hundred at most.
-const MOST_NAMES: usize = 1024;
+/// The limit on subject alternative names. Public CAs sign a few hundred at most.
+const MAX_NAMES: usize = 1024;
 
-/// How many bytes a certificate may have: no more fit into the messages of TLS that this crate's connections accept.
-const MOST_BYTES: usize = 64 * 1024;
+/// rustls does not accept larger handshake messages.
+const MAX_CERTIFICATE_BYTES: usize = 64 * 1024;
 
-/// A certificate that a peer presented by TLS: its names, and until when it is valid.
+/// A peer's TLS certificate, with its names and validity period.
 ///
-/// The first one of [`Context::peer_certificates`](crate::Context::peer_certificates) is the caller's own, and can be relied
-/// on: the handshake has verified that the peer has the certificate's private key, that an authority that this process trusts
-/// signed it, and that it was valid then.
+/// The first certificate in [`Context::peer_certificates`](crate::Context::peer_certificates) is the caller's own, and
+/// can be trusted: the handshake verified that the peer holds its private key, that a trusted CA signed it, and that it
+/// was valid at that time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerCertificate {
     der: CertificateDer<'static>,
@@ -37,17 +37,17 @@ pub struct PeerCertificate {
 }
 
 impl PeerCertificate {
-    /// Reads a certificate in DER. Verifies nothing.
+    /// Parses a DER certificate without verifying it.
     ///
     /// # Errors
     ///
-    /// `InvalidData` if it is malformed, larger than 64 KiB, or has more than 1024 names.
+    /// Returns `InvalidData` if the certificate is malformed, is larger than 64 KiB, or has more than 1024 names.
     pub fn parse(der: &[u8]) -> io::Result<Self> {
         let malformed = |error: &dyn fmt::Display| {
             let message = format!("the certificate is malformed: {error}");
             io::Error::new(io::ErrorKind::InvalidData, message)
         };
-        if der.len() > MOST_BYTES {
+        if der.len() > MAX_CERTIFICATE_BYTES {
             return Err(malformed(&"it is larger than 64 KiB"));
         }
         let certificate: Certificate<'_> =
@@ -66,7 +66,7 @@ impl PeerCertificate {
         };
         let alternatives = certificate.alternative_names();
         let alternatives = alternatives.map_err(|error| malformed(&error))?;
-        if alternatives.len() > MOST_NAMES {
+        if alternatives.len() > MAX_NAMES {
             return Err(malformed(&"it has more than 1024 names"));
         }
         for name in alternatives {
@@ -80,56 +80,48 @@ impl PeerCertificate {
         Ok(names)
     }
 
-    /// Reads the certificates that a peer presented, its own first.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`parse`](Self::parse).
+    /// Parses a certificate chain.
     pub(crate) fn parse_all(chain: &[CertificateDer<'_>]) -> io::Result<Vec<Self>> {
         chain.iter().map(|der| Self::parse(der)).collect()
     }
 
-    /// The certificate itself, in DER.
+    /// Returns the DER encoding.
     pub fn der(&self) -> &CertificateDer<'static> {
         &self.der
     }
 
-    /// The common name (CN) of the subject, if there is one. It is descriptive: anything can be in it.
+    /// Returns the subject's common name (CN), if any. It is free-form text.
     pub fn common_name(&self) -> Option<&str> {
         self.common_name.as_deref()
     }
 
-    /// The DNS names among the subject's alternative names, wildcards included.
+    /// Returns the DNS names among the subject alternative names, including wildcards.
     pub fn dns_names(&self) -> &[String] {
         &self.dns_names
     }
 
-    /// The IP addresses among the subject's alternative names.
+    /// Returns the IP addresses among the subject alternative names.
     pub fn ip_addresses(&self) -> &[IpAddr] {
         &self.ip_addresses
     }
 
-    /// The URIs among the subject's alternative names.
+    /// Returns the URIs among the subject alternative names.
     pub fn uris(&self) -> &[String] {
         &self.uris
     }
 
-    /// Since when the certificate is valid.
+    /// Returns the start of the validity period.
     pub fn not_before(&self) -> SystemTime {
         self.not_before
     }
 
-    /// Until when the certificate is valid. A connection outlives it.
+    /// Returns the end of the validity period. Established connections stay open beyond it.
     pub fn not_after(&self) -> SystemTime {
         self.not_after
     }
 
-    /// Checks that the certificate is valid now, as its peers will.
-    ///
-    /// # Errors
-    ///
-    /// If it has expired, or is not valid yet.
-    pub(super) fn check_date(&self) -> Result<(), CredentialsError> {
+    /// Fails if the certificate has expired or is not yet valid.
+    pub(super) fn check_validity(&self) -> Result<(), CredentialsError> {
         let now = SystemTime::now();
         let why = if now > self.not_after {
             format!("expired at {}", date::written(unix(self.not_after)))
@@ -142,22 +134,22 @@ impl PeerCertificate {
         Err(CredentialsError::NotValidNow { why })
     }
 
-    /// The node of the first URI `gorums://node/<id>`, if there is one.
+    /// Returns the id in the first URI of the form `gorums://node/<id>`, if any.
     pub fn node_id(&self) -> Option<NodeId> {
         let mut ids = self.uris.iter().filter_map(|uri| {
-            let id = uri.strip_prefix(NODE)?;
+            let id = uri.strip_prefix(NODE_URI_PREFIX)?;
             let is_decimal = id.bytes().all(|byte| byte.is_ascii_digit());
             is_decimal.then(|| id.parse().ok()).flatten()
         });
         ids.next().map(NodeId::new)
     }
 
-    /// Whether a URI says that the owner is a node, of whatever id.
-    pub(super) fn names_nodes(&self) -> bool {
-        self.uris.iter().any(|uri| uri.starts_with(NODE))
+    /// Returns whether any URI starts with `gorums://node/`.
+    pub(super) fn has_node_uri(&self) -> bool {
+        self.uris.iter().any(|uri| uri.starts_with(NODE_URI_PREFIX))
     }
 
-    /// Whether `host` is one of the DNS names or IP addresses. A wildcard is not the host that it stands for.
+    /// Returns whether `host` is one of the DNS names or IP addresses. Wildcards do not match.
     pub(super) fn has_host(&self, host: &str) -> bool {
         // A fully qualified name ends with a dot, which certificates omit.
         fn relative(name: &str) -> &str {
@@ -173,7 +165,7 @@ impl PeerCertificate {
     }
 }
 
-/// All names, with control characters escaped: `CN=replica, DNS:localhost, IP:127.0.0.1, URI:gorums://node/1`.
+/// Lists all names, with control characters escaped: `CN=replica, DNS:localhost, IP:127.0.0.1, URI:gorums://node/1`.
 impl fmt::Display for PeerCertificate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = |kind| move |name: &String| format!("{kind}{}", name.escape_debug());
@@ -187,13 +179,13 @@ impl fmt::Display for PeerCertificate {
     }
 }
 
-/// The same time for rustls, which has none before 1970.
+/// Converts to rustls's time type, clamping at 1970.
 fn unix(time: SystemTime) -> UnixTime {
     let since = time.duration_since(SystemTime::UNIX_EPOCH);
     UnixTime::since_unix_epoch(since.unwrap_or_default())
 }
 
-/// The address that the octets of a certificate stand for. `None` if they have another length.
+/// Converts 4 or 16 octets to an IP address.
 fn ip_address(octets: &[u8]) -> Option<IpAddr> {
     if let Ok(v4) = <[u8; 4]>::try_from(octets) {
         return Some(v4.into());

@@ -1,4 +1,4 @@
-//! The client's end of a connection by TLS.
+//! The client side of a TLS connection.
 
 use std::io;
 use std::net::SocketAddr;
@@ -20,28 +20,26 @@ use super::verify::{Claimed, Proof};
 use crate::net::io::{BoxedConnection, Connection, Wrapped, Wrapper};
 use crate::rpc::{NodeAddress, ProvedIdentity};
 
-/// How the connections to nodes are encrypted, and how nodes prove who they are.
+/// A client's TLS credentials and verification policy.
 #[derive(Clone, Debug)]
 pub(crate) struct Dialled {
     pub(crate) credentials: RotatingCredentials,
     pub(crate) proves: Proves,
 }
 
-/// What a node's certificate has to prove.
+/// The identity that a node's certificate must prove.
 #[derive(Clone, Debug)]
 pub(crate) enum Proves {
-    /// The host in its address.
+    /// The host in the node's address.
     Host,
-    /// That it is a member of a system.
+    /// The node's id in a system.
     Member(Proof),
 }
 
 impl Dialled {
-    /// Shakes hands with `node`, which `connection` leads to at `address`. Also returns the identity that it proved.
+    /// Performs the handshake with `node`, and returns the encrypted connection and the proved identity.
     ///
-    /// # Errors
-    ///
-    /// [`TlsError`] if the handshake fails, or the node's certificate does not prove what it has to.
+    /// Fails with a [`TlsError`] if the handshake fails or the certificate proves the wrong identity.
     pub(crate) async fn shake_hands(
         &self,
         connection: BoxedConnection,
@@ -51,14 +49,14 @@ impl Dialled {
         let credentials = self.credentials.current();
         let client = credentials.client().map_err(io::Error::other)?;
         let (id, host) = (node.id, node.host());
-        let (config, name) = self.expected(client, host, address)?;
+        let (config, name) = self.config_and_name(client, host, address)?;
         let connecting = TlsConnector::from(Arc::clone(config)).connect(name, connection);
         let has_certificate = client.has_certificate;
         let stream = match connecting.await {
             Ok(stream) => stream,
-            Err(error) => return Err(explained(error, has_certificate, true)),
+            Err(error) => return Err(diagnose(error, has_certificate, true)),
         };
-        let connection = Encrypted {
+        let connection = ClientTlsIo {
             stream,
             has_certificate,
         };
@@ -80,8 +78,8 @@ impl Dialled {
         Ok((Box::pin(Wrapped(connection)), proved))
     }
 
-    /// What a connection needs, and the name of the node at its other end.
-    fn expected<'a>(
+    /// Selects the rustls configuration and the server name for a connection.
+    fn config_and_name<'a>(
         &self,
         client: &'a Client,
         host: &str,
@@ -89,7 +87,7 @@ impl Dialled {
     ) -> io::Result<(&'a Arc<ClientConfig>, ServerName<'static>)> {
         let named = ServerName::try_from(host.to_owned());
         match (&self.proves, &client.server_name) {
-            // It only helps a server with several certificates to choose one.
+            // The name is used only for SNI, not for verification.
             (Proves::Member(_), _) => {
                 let name = named.unwrap_or_else(|_| ServerName::IpAddress(address.ip().into()));
                 Ok((&client.to_members, name))
@@ -99,7 +97,7 @@ impl Dialled {
                 Ok(name) => Ok((&client.to_hosts, name)),
                 Err(_) => Err(failed(TlsError::Handshake {
                     why: format!(
-                        "no certificate can be for {host:?}, so the credentials need a server name"
+                        "{host:?} is not a valid certificate name, so the credentials need a server name"
                     ),
                 })),
             },
@@ -111,10 +109,9 @@ fn failed(error: TlsError) -> io::Error {
     io::Error::new(io::ErrorKind::ConnectionRefused, error)
 }
 
-/// Returns an error of a connection with what it means, if TLS failed, or if the connection below failed in the
-/// handshake.
-fn explained(error: io::Error, has_certificate: bool, in_handshake: bool) -> io::Error {
-    match diagnostics::at_client(&error, has_certificate) {
+/// Converts TLS errors, and I/O errors during the handshake, into a [`TlsError`].
+fn diagnose(error: io::Error, has_certificate: bool, in_handshake: bool) -> io::Error {
+    match diagnostics::client_error(&error, has_certificate) {
         Some(why) => failed(why),
         None if in_handshake => {
             let why = match error.kind() {
@@ -127,14 +124,14 @@ fn explained(error: io::Error, has_certificate: bool, in_handshake: bool) -> io:
     }
 }
 
-/// A connection by TLS whose errors say what they mean. Servers of TLS 1.3 refuse a client's certificate after the client's
-/// end of the handshake.
-struct Encrypted {
+/// A TLS stream that keeps diagnosing errors after the handshake. In TLS 1.3, a server rejects a client certificate
+/// only after the client has finished its handshake.
+struct ClientTlsIo {
     stream: TlsStream<BoxedConnection>,
     has_certificate: bool,
 }
 
-impl Encrypted {
+impl ClientTlsIo {
     /// Parses the server's certificate.
     fn certificate(&self) -> io::Result<PeerCertificate> {
         let (_, session) = self.stream.get_ref();
@@ -143,14 +140,14 @@ impl Encrypted {
     }
 }
 
-impl Wrapper for Encrypted {
+impl Wrapper for ClientTlsIo {
     fn poll<T>(
         &mut self,
         cx: &mut Context<'_>,
         operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
         let outcome = operation(Pin::new(&mut self.stream), cx);
-        outcome.map_err(|error| explained(error, self.has_certificate, false))
+        outcome.map_err(|error| diagnose(error, self.has_certificate, false))
     }
 
     fn is_write_vectored(&self) -> bool {

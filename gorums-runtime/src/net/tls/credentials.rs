@@ -11,55 +11,54 @@ use super::certificate::PeerCertificate;
 use super::credentials_error::CredentialsError;
 use crate::util::RwLock;
 
-/// A process's certificate and private key, and the authorities whose certificates it trusts: for the connections of a
-/// [`Manager`](crate::ManagerBuilder::tls), of a [`Server`](crate::Server::tls), and for both of a
+/// A certificate, its private key and a set of trusted certificate authorities (CAs), for a
+/// [`Manager`](crate::ManagerBuilder::tls), a [`Server`](crate::Server::tls) or a
 /// [`System`](crate::SystemBuilder::tls).
 ///
-/// | | certificate | authorities |
+/// | | certificate | trusted CAs |
 /// |---|---|---|
 /// | manager | if the servers require one | needed: one of them must have signed the server's certificate |
 /// | server | needed | if there are any, clients must present a certificate that one of them has signed |
 /// | system | needed | needed |
 ///
-/// A cheap handle to something that does not change. [`RotatingCredentials`] gives managers
-/// and servers others while they run, and [`System::replace_credentials`](crate::System::replace_credentials) does so for
-/// systems.
+/// Credentials are immutable and cheap to clone. To replace them at run time, use [`RotatingCredentials`] for managers
+/// and servers, and [`System::replace_credentials`](crate::System::replace_credentials) for systems.
 ///
-/// Needs the crate's feature `tls-ring` or `tls-aws-lc`. If the process has not installed a [cryptography
-/// provider](https://docs.rs/rustls/0.23/rustls/crypto/struct.CryptoProvider.html), ring is used if `tls-ring` is on, and
-/// otherwise that of AWS.
+/// Requires the feature `tls-ring` or `tls-aws-lc`. Unless the process has installed a
+/// [`CryptoProvider`](https://docs.rs/rustls/0.23/rustls/crypto/struct.CryptoProvider.html), ring is used if `tls-ring`
+/// is enabled, and aws-lc-rs otherwise.
 #[derive(Clone)]
 pub struct Credentials(Arc<CredentialsParts>);
 
 #[derive(Clone)]
 pub(super) struct CredentialsParts {
     pub(super) certificate: Option<PeerCertificate>,
-    /// The ends of a connection that the process can be.
+    /// `None` without trusted CAs.
     pub(super) client: Option<Client>,
     pub(super) server: Option<Arc<ServerConfig>>,
     /// Like `server`, but client certificates are never optional.
     pub(super) strict_server: Option<Arc<ServerConfig>>,
 }
 
-/// How a process with authorities connects to others.
+/// The client-side TLS configurations.
 #[derive(Clone)]
 pub(super) struct Client {
-    /// To servers that a certificate for their host proves.
+    /// Verifies the certificate chain and the host name.
     pub(super) to_hosts: Arc<ClientConfig>,
-    /// To members of a system. Their ids are for the caller to check.
+    /// Verifies only the chain. The caller must check the member's id.
     pub(super) to_members: Arc<ClientConfig>,
-    /// The name that servers must have in place of the host of their address.
+    /// Overrides the host name to verify.
     pub(super) server_name: Option<ServerName<'static>>,
     /// Whether the process presents a certificate.
     pub(super) has_certificate: bool,
 }
 
 impl Credentials {
-    /// Reads a certificate and its private key, and the certificates of one or several authorities, all in PEM. The
-    /// certificate may be followed by those that lead to its authority.
+    /// Parses a certificate, its private key and one or more CA certificates, all in PEM. Intermediate certificates may
+    /// follow the leaf certificate.
     ///
-    /// Members of a system use the certificate as clients and as servers: if it restricts its use (extended key usage), it
-    /// has to allow both.
+    /// A system member is both client and server. If its certificate has an extended key usage, that must allow both
+    /// roles.
     ///
     /// ```no_run
     /// # fn example() -> Result<gorums_runtime::Credentials, Box<dyn std::error::Error>> {
@@ -76,7 +75,7 @@ impl Credentials {
     ///
     /// # Errors
     ///
-    /// If one of them cannot be read, or the key is not that of the certificate.
+    /// Fails if an input is malformed, or the key does not match the certificate.
     pub fn from_pem(
         certificate: impl AsRef<[u8]>,
         key: impl AsRef<[u8]>,
@@ -88,7 +87,7 @@ impl Credentials {
             .build()
     }
 
-    /// Returns a builder, which has all options.
+    /// Returns a builder with further options.
     pub fn builder() -> CredentialsBuilder {
         CredentialsBuilder::default()
     }
@@ -104,36 +103,28 @@ impl Credentials {
         Self::new(parts)
     }
 
-    /// The process's own certificate, if it has one.
+    /// Returns this process's certificate, if any.
     pub fn certificate(&self) -> Option<&PeerCertificate> {
         self.0.certificate.as_ref()
     }
 
-    /// How the process connects to others.
-    ///
-    /// # Errors
-    ///
-    /// If it trusts no authority.
+    /// Returns the client configurations. Fails without trusted CAs.
     pub(super) fn client(&self) -> Result<&Client, CredentialsError> {
         self.0.client.as_ref().ok_or(CredentialsError::NoAuthority)
     }
 
-    /// How others connect to the process.
-    ///
-    /// # Errors
-    ///
-    /// If it has no certificate.
+    /// Returns the server configuration. Fails without a certificate.
     pub(super) fn server(&self) -> Result<&Arc<ServerConfig>, CredentialsError> {
         let server = self.0.server.as_ref();
         server.ok_or(CredentialsError::NoCertificate)
     }
 
-    /// Checks that the process can connect to others.
+    /// Checks that a client can use the credentials.
     pub(crate) fn check_client(&self) -> Result<(), CredentialsError> {
         self.client().map(drop)
     }
 
-    /// Checks that others can connect to the process.
+    /// Checks that a server can use the credentials.
     pub(crate) fn check_server(&self) -> Result<(), CredentialsError> {
         self.server().map(drop)
     }
@@ -149,11 +140,10 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// Credentials that can be replaced while managers and servers use them. Clones share them, so that one call replaces
-/// those of all managers and servers of a process.
+/// Credentials that can be replaced while in use. Clones share them, so one call updates all managers and servers of a
+/// process.
 ///
-/// Connections that exist go on with the credentials that they were made with, so no call is lost. Those that are made from
-/// then on use the new ones.
+/// Only new connections use the new credentials. Existing connections stay open, so no call is lost.
 ///
 /// ```no_run
 /// # async fn example(router: gorums_runtime::server::Router) -> Result<(), Box<dyn std::error::Error>> {
@@ -173,14 +163,14 @@ impl fmt::Debug for Credentials {
 /// # }
 /// ```
 ///
-/// To change the authority, first give all processes credentials that trust both, then certificates of the new one, then
-/// credentials that trust the new one alone. Connections that were made before outlive the old authority: restart their
-/// processes, or limit how long they last, if they must not.
+/// To rotate the CA, first make all processes trust both CAs, then issue certificates from the new CA, and finally
+/// remove the old CA. Existing connections are not verified again; to end them, restart the processes or limit the
+/// connection age.
 #[derive(Clone, Debug)]
 pub struct RotatingCredentials(Arc<RwLock<Credentials>>);
 
 impl RotatingCredentials {
-    /// Begins with `credentials`.
+    /// Creates a handle with the initial `credentials`.
     pub fn new(credentials: Credentials) -> Self {
         Self(Arc::new(RwLock::new(credentials)))
     }
@@ -195,11 +185,11 @@ impl RotatingCredentials {
     ///
     /// # Errors
     ///
-    /// If the new credentials have no certificate or no authorities and the current ones have: a server or a manager may
-    /// need them. If the new certificate has expired, or is not valid yet. The current ones stay then.
+    /// Fails, and keeps the current credentials, if the new certificate has expired or is not yet valid. It also fails
+    /// if the new credentials lack a certificate or trusted CAs while the current ones have them.
     pub fn replace(&self, credentials: Credentials) -> Result<(), CredentialsError> {
         if let Some(certificate) = credentials.certificate() {
-            certificate.check_date()?;
+            certificate.check_validity()?;
         }
         let mut current = self.0.write();
         if current.check_client().is_ok() {

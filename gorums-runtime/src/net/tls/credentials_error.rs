@@ -1,45 +1,44 @@
-//! Why credentials cannot be used.
+//! The error type for invalid credentials.
 
 use crate::util::debug_is_text;
 
 pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Why a certificate, its key and authorities make no [`Credentials`](crate::Credentials), or none of the kind that is
-/// needed.
+/// An error from building [`Credentials`](crate::Credentials), or from using them in a role that they do not support.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum CredentialsError {
-    /// There is no certificate, or it cannot be read.
+    /// The certificate is missing or malformed.
     #[error(
-        "the certificate cannot be read: {0}; give it in PEM, followed by those that lead to the authority"
+        "the certificate cannot be read: {0}; provide it in PEM, followed by any intermediate certificates"
     )]
     Certificate(#[source] BoxError),
-    /// There is no private key, or it cannot be read.
-    #[error("the private key cannot be read: {0}; give it in PEM, as PKCS #8, PKCS #1 or SEC 1")]
+    /// The private key is missing or malformed.
+    #[error("the private key cannot be read: {0}; provide it in PEM, as PKCS #8, PKCS #1 or SEC 1")]
     Key(#[source] BoxError),
-    /// There is no certificate of an authority, or it cannot be read.
-    #[error("the certificate of the authority cannot be read: {0}; give one or several in PEM")]
+    /// A CA certificate is missing or malformed.
+    #[error("the CA certificate cannot be read: {0}; provide one or more in PEM")]
     Authority(#[source] BoxError),
-    /// The certificate and the key do not belong together, or TLS does not support them.
+    /// The key does not match the certificate, or their algorithm is not supported.
     #[error(
-        "the certificate and the private key cannot be used: {0}; give the key that the certificate was made for"
+        "the certificate and the private key cannot be used: {0}; provide the key that matches the certificate"
     )]
     Mismatch(#[source] BoxError),
-    /// The certificate that was to replace another one has expired, or is not valid yet.
-    #[error("the new certificate {why}; the old one stays in use: give one that is valid now")]
+    /// A replacement certificate has expired or is not yet valid.
+    #[error(
+        "the new certificate {why}; the old one stays in use: provide one that is currently valid"
+    )]
     NotValidNow {
-        /// When it expired, or will be valid.
+        /// The time at which it expired or becomes valid, as text.
         why: String,
     },
     /// A server or a member of a system was given credentials without a certificate.
-    #[error("servers need a certificate; give their credentials one and its private key")]
+    #[error("servers need a certificate; add a certificate and its private key to the credentials")]
     NoCertificate,
-    /// A manager or a member of a system was given credentials without authorities.
-    #[error(
-        "managers need the authorities of their servers; give the credentials their certificates"
-    )]
+    /// A manager or a system member was given credentials without trusted CAs.
+    #[error("managers need a trusted CA; add the servers' CA certificates to the credentials")]
     NoAuthority,
-    /// The expected name of servers is none that a certificate can have.
+    /// The server name is neither a DNS name nor an IP address.
     #[error("the server name {name:?} is not valid; give a DNS name or an IP address")]
     ServerName {
         /// The name as it was given.

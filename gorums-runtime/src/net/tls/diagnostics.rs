@@ -1,4 +1,4 @@
-//! What the errors of rustls mean to whoever runs a client or a server.
+//! Translates rustls errors into messages that an operator can act on.
 
 use std::io;
 
@@ -8,56 +8,53 @@ use super::date;
 use super::error::TlsError;
 use crate::util::cut;
 
-/// How many bytes of a text are kept that a peer decides.
-const TEXT: usize = 256;
+/// The length to which peer-controlled text is truncated.
+const MAX_TEXT_BYTES: usize = 256;
 
-/// How many names of a certificate are kept.
-const NAMES: usize = 8;
+const MAX_REPORTED_NAMES: usize = 8;
 
-/// Returns the error of rustls in `error`, if TLS failed and not the connection below.
-fn of_tls(error: &io::Error) -> Option<&Error> {
+/// Returns the rustls error inside `error`, or `None` for a plain I/O error.
+fn rustls_error(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
 }
 
-/// Returns why the client's end of a connection failed by `error`, whose process `has_certificate` of its own or not.
-/// `None` if the connection below failed.
-pub(super) fn at_client(error: &io::Error, has_certificate: bool) -> Option<TlsError> {
-    Some(match of_tls(error)? {
+/// Diagnoses a client-side error. Returns `None` for a plain I/O error.
+pub(super) fn client_error(error: &io::Error, has_certificate: bool) -> Option<TlsError> {
+    Some(match rustls_error(error)? {
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => TlsError::NotSpoken,
-        Error::InvalidCertificate(problem) => of_certificate(problem),
-        Error::AlertReceived(alert) => of_alert(*alert, has_certificate),
+        Error::InvalidCertificate(problem) => certificate_error(problem),
+        Error::AlertReceived(alert) => alert_error(*alert, has_certificate),
         other => TlsError::Handshake {
-            why: cut(other.to_string(), TEXT),
+            why: cut(other.to_string(), MAX_TEXT_BYTES),
         },
     })
 }
 
-/// Returns why the server's end of a connection failed by `error`.
-pub(super) fn at_server(error: &io::Error) -> String {
-    match of_tls(error) {
+/// Describes a server-side handshake error.
+pub(super) fn server_error(error: &io::Error) -> String {
+    match rustls_error(error) {
         Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
             "the client connects without TLS; give it credentials".to_owned()
         }
         Some(Error::NoCertificatesPresented) => {
-            "the client has no certificate; give it one that a trusted authority has signed".into()
+            "the client has no certificate; give it one signed by a trusted CA".into()
         }
         Some(Error::InvalidCertificate(problem)) => {
-            format!("the client's certificate {}", wrong_with(problem))
+            format!("the client's certificate {}", describe_problem(problem))
         }
         Some(Error::AlertReceived(alert)) if is_about_certificate(*alert) => {
             format!(
                 "the client does not accept this server's certificate: {}",
-                meaning(*alert)
+                describe_alert(*alert)
             )
         }
-        Some(Error::AlertReceived(alert)) => format!("the client says: {}", meaning(*alert)),
-        _ => cut(error.to_string(), TEXT),
+        Some(Error::AlertReceived(alert)) => format!("the client says: {}", describe_alert(*alert)),
+        _ => cut(error.to_string(), MAX_TEXT_BYTES),
     }
 }
 
-/// Returns what an alert of the node says to a client. Some servers have no alert for a missing certificate, and send one for
-/// an unacceptable one.
-fn of_alert(alert: AlertDescription, has_certificate: bool) -> TlsError {
+/// Diagnoses an alert from the server. Some servers report a missing client certificate as a bad one.
+fn alert_error(alert: AlertDescription, has_certificate: bool) -> TlsError {
     match alert {
         AlertDescription::CertificateRequired | AlertDescription::NoCertificate => {
             TlsError::ClientCertificateRequired
@@ -67,21 +64,21 @@ fn of_alert(alert: AlertDescription, has_certificate: bool) -> TlsError {
                 .into(),
         },
         AlertDescription::DecryptError if has_certificate => TlsError::ClientCertificateRefused {
-            why: "its signature is not that of a trusted authority".to_owned(),
+            why: "it is not signed by a trusted CA".to_owned(),
         },
         alert if !is_about_certificate(alert) => TlsError::Handshake {
-            why: format!("the node says: {}", meaning(alert)),
+            why: format!("the node says: {}", describe_alert(alert)),
         },
         alert if has_certificate => TlsError::ClientCertificateRefused {
-            why: meaning(alert),
+            why: describe_alert(alert),
         },
         _ => TlsError::ClientCertificateRequired,
     }
 }
 
-fn of_certificate(problem: &CertificateError) -> TlsError {
+fn certificate_error(problem: &CertificateError) -> TlsError {
     match problem {
-        // An authority of the same name has another key.
+        // `BadSignature` means that a trusted CA has the issuer's name but a different key.
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
             TlsError::UnknownAuthority
         }
@@ -89,31 +86,33 @@ fn of_certificate(problem: &CertificateError) -> TlsError {
             expected,
             presented,
         } => {
-            let names = presented.iter().take(NAMES);
+            let names = presented.iter().take(MAX_REPORTED_NAMES);
             TlsError::WrongName {
                 expected: expected.to_str().into_owned(),
-                names: names.map(|name| cut(plain(name), TEXT)).collect(),
+                names: names
+                    .map(|name| cut(bare_name(name), MAX_TEXT_BYTES))
+                    .collect(),
             }
         }
         other => TlsError::InvalidCertificate {
-            why: wrong_with(other),
+            why: describe_problem(other),
         },
     }
 }
 
-/// Returns a name as it is in the certificate: rustls shows `DnsName("host")` and `IpAddress(127.0.0.1)`.
-fn plain(shown: &str) -> String {
+/// Extracts the name from rustls's `DnsName("host")` or `IpAddress(127.0.0.1)`.
+fn bare_name(shown: &str) -> String {
     let inner = shown
         .split_once('(')
         .and_then(|(_, it)| it.strip_suffix(')'));
     inner.unwrap_or(shown).trim_matches('"').to_owned()
 }
 
-/// Returns what is wrong with a certificate, as the rest of a sentence that begins with it.
-fn wrong_with(problem: &CertificateError) -> String {
+/// Describes a problem as a phrase that follows "the certificate".
+fn describe_problem(problem: &CertificateError) -> String {
     match problem {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            "is not signed by a trusted authority".to_owned()
+            "is not signed by a trusted CA".to_owned()
         }
         CertificateError::Expired => "has expired".to_owned(),
         CertificateError::ExpiredContext { not_after, .. } => {
@@ -124,18 +123,18 @@ fn wrong_with(problem: &CertificateError) -> String {
             format!("is not valid before {}", date::written(*not_before))
         }
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
-            "is not for this use (extended key usage)".to_owned()
+            "is not valid for this purpose (extended key usage)".to_owned()
         }
         CertificateError::Revoked => "has been revoked".to_owned(),
-        // rustls has no variant for it.
+        // rustls 0.23 has no variant for this webpki error.
         CertificateError::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
-            "is that of an authority (CA:TRUE), which is only for signing others: make one with CA:FALSE".to_owned()
+            "is a CA certificate (CA:TRUE), which can only sign other certificates: issue one with CA:FALSE".to_owned()
         }
-        other => format!("is not valid: {}", cut(other.to_string(), TEXT)),
+        other => format!("is not valid: {}", cut(other.to_string(), MAX_TEXT_BYTES)),
     }
 }
 
-/// Whether an alert says that its receiver's certificate is not accepted.
+/// Returns whether an alert rejects our certificate.
 fn is_about_certificate(alert: AlertDescription) -> bool {
     matches!(
         alert,
@@ -149,16 +148,16 @@ fn is_about_certificate(alert: AlertDescription) -> bool {
     )
 }
 
-fn meaning(alert: AlertDescription) -> String {
+fn describe_alert(alert: AlertDescription) -> String {
     match alert {
         AlertDescription::CertificateExpired => "it has expired, or is not valid yet".to_owned(),
         AlertDescription::CertificateRevoked => "it has been revoked".to_owned(),
-        AlertDescription::UnknownCA => "its authority is unknown".to_owned(),
+        AlertDescription::UnknownCA => "its CA is unknown".to_owned(),
         AlertDescription::BadCertificate => "it is malformed, or for another name".to_owned(),
         AlertDescription::CertificateUnknown => "it is not acceptable".to_owned(),
         AlertDescription::AccessDenied => "access is denied".to_owned(),
         AlertDescription::UnsupportedCertificate => {
-            "it is of an unsupported kind, or not for this use".to_owned()
+            "its type or key usage is not supported".to_owned()
         }
         other => format!("alert {other:?}"),
     }

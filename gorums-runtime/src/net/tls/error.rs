@@ -1,13 +1,13 @@
-//! Why a connection by TLS failed.
+//! The error type for failed TLS connections.
 
 use std::io;
 
 use crate::util::debug_is_text;
 
-/// Why there is no connection by TLS to a node, or no plain one to a node that uses TLS.
+/// A TLS failure while connecting to a node, including a plaintext connection to a node that requires TLS.
 ///
-/// It is the innermost source of the status that calls on the node fail with, whose code is `Unavailable`, and its text
-/// is the status's message. [`NodeError::tls`](crate::errors::NodeError::tls) finds it.
+/// Calls to the node fail with an `Unavailable` status that has this error as its message and innermost source. Use
+/// [`NodeError::tls`](crate::errors::NodeError::tls) to get it.
 ///
 /// ```no_run
 /// # async fn example() {
@@ -25,28 +25,30 @@ use crate::util::debug_is_text;
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TlsError {
-    /// The node uses TLS, and this process connected to it without.
-    #[error("TLS: the node requires TLS, and this process connects without; give it credentials")]
+    /// The node requires TLS, but this process connected in plaintext.
+    #[error(
+        "TLS: the node requires TLS, but this process connects in plaintext; give it credentials"
+    )]
     Required,
-    /// This process uses TLS, and the node answered with something else.
+    /// This process uses TLS, but the node does not.
     #[error(
         "TLS: the node answers without TLS; give its server credentials, or connect without them"
     )]
     NotSpoken,
-    /// The node requires a certificate of its clients, and this process has none.
+    /// The node requires a client certificate, but this process has none.
     #[error(
-        "TLS: the node requires a client certificate, and this process has none; give its credentials a certificate that an authority of the node's has signed"
+        "TLS: the node requires a client certificate, and this process has none; give its credentials a certificate signed by a CA that the node trusts"
     )]
     ClientCertificateRequired,
     /// The node does not accept the certificate of this process.
     #[error(
-        "TLS: the node does not accept this process's certificate: {why}; give this process a valid certificate of an authority that the node trusts"
+        "TLS: the node does not accept this process's certificate: {why}; give this process a valid certificate from a CA that the node trusts"
     )]
     ClientCertificateRefused {
-        /// The node's reason, as far as TLS can say it.
+        /// The reason, from the node's TLS alert.
         why: String,
     },
-    /// The node's certificate is for other names.
+    /// The node's certificate does not match the expected host name.
     #[error(
         "TLS: the node's certificate is not for {expected}, but for {}; connect by one of its names, give the credentials the server name, or give the node another certificate",
         listed(names)
@@ -54,24 +56,24 @@ pub enum TlsError {
     WrongName {
         /// The host in the node's address, or the credentials' server name.
         expected: String,
-        /// The names in the certificate, of which the first 8 are kept.
+        /// The first eight names in the certificate.
         names: Vec<String>,
     },
-    /// The node's certificate proves another id than that of the member at its address.
+    /// The node's certificate does not prove the expected member id.
     #[error("TLS: another node answers: {why}; give the node a certificate of its own")]
     WrongNode {
-        /// What the certificate proves, and its names.
+        /// The id and names in the certificate, as text.
         why: String,
     },
-    /// No authority that this process trusts has signed the node's certificate.
+    /// The node's certificate is not signed by a trusted CA.
     #[error(
-        "TLS: no authority that this process trusts has signed the node's certificate; add the node's authority to the credentials"
+        "TLS: the node's certificate is not signed by a trusted CA; add the node's CA to the credentials"
     )]
     UnknownAuthority,
-    /// The node's certificate is not valid now, or not at all.
+    /// The node's certificate has expired, is not yet valid, or is otherwise invalid.
     #[error("TLS: the node's certificate {why}; give the node a valid one, and check both clocks")]
     InvalidCertificate {
-        /// What is wrong with it, such as `expired at Jan  1 00:00:00 2026 +00:00`.
+        /// The problem, such as `expired at 2026-01-01T00:00:00Z`.
         why: String,
     },
     /// The handshake failed for another reason.
@@ -85,14 +87,13 @@ pub enum TlsError {
 debug_is_text!(TlsError);
 
 impl TlsError {
-    /// Whether `error` is one of these.
+    /// Returns whether `error` wraps a `TlsError`.
     pub(crate) fn is_in(error: &io::Error) -> bool {
         let inner = error.get_ref();
         inner.is_some_and(|inner| inner.is::<Self>())
     }
 }
 
-/// Names on one line.
 fn listed(names: &[String]) -> String {
     match names {
         [] => "no name".to_owned(),

@@ -1,4 +1,4 @@
-//! Reads PEM as editors, shells and environment variables leave it.
+//! A PEM parser that tolerates the damage done by editors, shells and environment variables.
 //!
 //! Any input may contain a private key, so errors quote nothing but a section's label. The errors of rustls quote whole
 //! lines and are never passed on.
@@ -15,7 +15,7 @@ const DASHES: &str = "-----";
 /// Longer than any standard label, and shorter than any encoded key.
 const MAX_LABEL_BYTES: usize = 40;
 
-/// Reads the certificates in `pem`, of which there is at least one.
+/// Parses the certificates in `pem`. Fails if there are none.
 pub(super) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, BoxError> {
     let mut certificates = Vec::new();
     for section in sections(&normalize(pem)?) {

@@ -14,15 +14,15 @@ use super::certificate::PeerCertificate;
 use crate::rpc::NodeId;
 use crate::util::{cut, guard};
 
-/// Verifies that a server's certificate is valid and that a trusted authority signed it. Whose certificate it is, is
-/// for the caller to check, because a member's proof need not be the name of its host.
+/// A verifier that checks the certificate chain but not the host name. The caller checks the identity, because a member
+/// may prove its node id instead.
 #[derive(Debug)]
-pub(super) struct SignedByAuthority {
+pub(super) struct ChainVerifier {
     pub(super) roots: Arc<RootCertStore>,
     pub(super) provider: Arc<CryptoProvider>,
 }
 
-impl ServerCertVerifier for SignedByAuthority {
+impl ServerCertVerifier for ChainVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -71,29 +71,29 @@ impl ServerCertVerifier for SignedByAuthority {
 
 type Rule = dyn Fn(&PeerCertificate) -> Option<NodeId> + Send + Sync;
 
-/// How many bytes of a certificate's names a message has.
-const NAMES: usize = 256;
+/// The length to which a certificate's names are truncated in errors.
+const MAX_NAMES_BYTES: usize = 256;
 
-/// The rule by which a certificate proves that its owner is a member.
+/// The rule that maps a certificate to a member.
 #[derive(Clone, Default)]
 pub(crate) enum Proof {
-    /// By its URIs, or else by its hosts.
+    /// Use the `gorums://node/<id>` URI, or the host names if there is no such URI.
     #[default]
     Names,
-    /// By a function of the user.
+    /// Use a function supplied by the user.
     Rule(Arc<Rule>),
 }
 
-/// The member that somebody claims to be.
+/// The member that a peer claims to be.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Claimed<'a> {
     pub(crate) id: NodeId,
-    /// The host of its address.
+    /// The host in the member's address.
     pub(crate) host: &'a str,
 }
 
 impl Proof {
-    /// Whether `certificate` proves that its owner has this id, whatever its address is.
+    /// Returns whether `certificate` proves `id` without relying on a host name.
     pub(crate) fn proves(&self, certificate: &PeerCertificate, id: NodeId) -> bool {
         self.proved(certificate) == Some(id)
     }
@@ -101,32 +101,28 @@ impl Proof {
     fn proved(&self, certificate: &PeerCertificate) -> Option<NodeId> {
         match self {
             Self::Names => certificate.node_id(),
-            // A panic of the rule proves nothing.
+            // A panicking rule rejects the certificate.
             Self::Rule(rule) => guard(|| rule(certificate)).unwrap_or_default(),
         }
     }
 
-    /// Checks that `certificate` proves that its owner is `member`.
-    ///
-    /// # Errors
-    ///
-    /// If it does not, what it proves instead.
+    /// Checks that `certificate` belongs to `member`. The error describes the identity that it proves instead.
     pub(crate) fn check(
         &self,
         certificate: &PeerCertificate,
         member: Claimed<'_>,
     ) -> Result<(), String> {
         let (claimed, proved) = (member.id, self.proved(certificate));
-        let is_by_host = matches!(self, Self::Names) && !certificate.names_nodes();
+        let is_by_host = matches!(self, Self::Names) && !certificate.has_node_uri();
         if proved == Some(claimed) || is_by_host && certificate.has_host(member.host) {
             return Ok(());
         }
-        let what = match proved {
+        let problem = match proved {
             Some(proved) => format!("proves node {proved}, not node {claimed}"),
             None => format!("does not prove node {claimed}"),
         };
-        let names = cut(certificate.to_string(), NAMES);
-        Err(format!("the certificate {what} (its names: {names})"))
+        let names = cut(certificate.to_string(), MAX_NAMES_BYTES);
+        Err(format!("the certificate {problem} (its names: {names})"))
     }
 }
 

@@ -1,7 +1,7 @@
-//! The fields of a certificate that this crate needs, as RFC 5280 has them.
+//! A parser for the X.509 fields (RFC 5280) that this crate needs.
 #![allow(
     clippy::result_large_err,
-    reason = "the errors are those of derived code"
+    reason = "the derive macro chooses the error type"
 )]
 
 use asn1::{
@@ -12,7 +12,7 @@ use asn1::{
 const COMMON_NAME: ObjectIdentifier = asn1::oid!(2, 5, 4, 3);
 const ALTERNATIVE_NAMES: ObjectIdentifier = asn1::oid!(2, 5, 29, 17);
 
-/// A certificate. Fields with a leading underscore are only read over.
+/// An X.509 certificate. Fields with a leading underscore are skipped.
 #[derive(Asn1Read)]
 pub(super) struct Certificate<'a> {
     content: Content<'a>,
@@ -72,7 +72,7 @@ struct Extension<'a> {
     value: &'a [u8],
 }
 
-/// One of the subject's alternative names.
+/// A subject alternative name.
 pub(super) enum Name<'a> {
     Dns(&'a str),
     Uri(&'a str),
@@ -82,7 +82,7 @@ pub(super) enum Name<'a> {
 }
 
 impl<'a> Certificate<'a> {
-    /// Since when the certificate is valid, and until when.
+    /// Returns the start and end of the validity period.
     pub(super) fn validity(&self) -> [&DateTime; 2] {
         let Validity {
             not_before,
@@ -91,18 +91,18 @@ impl<'a> Certificate<'a> {
         [not_before.date(), not_after.date()]
     }
 
-    /// The first common name, if it is text.
+    /// Returns the first common name, if it is UTF-8 text.
     pub(super) fn common_name(&self) -> Option<&'a str> {
         let mut attributes = self.content.subject.clone().flatten();
         let name = attributes.find(|attribute| attribute.kind == COMMON_NAME)?;
-        // The types of strings whose bytes are UTF-8: UTF8String, NumericString, PrintableString and IA5String.
+        // UTF8String, NumericString, PrintableString and IA5String are all valid UTF-8.
         let is_text = matches!(name.value.tag().as_u8(), Some(12 | 18 | 19 | 22));
         is_text
             .then(|| str::from_utf8(name.value.data()).ok())
             .flatten()
     }
 
-    /// The subject's alternative names, or what is wrong with them.
+    /// Parses the subject alternative names.
     pub(super) fn alternative_names(&self) -> Result<Vec<Name<'a>>, String> {
         let extensions = self.content.extensions.clone().into_iter().flatten();
         let mut names = Vec::new();
@@ -118,7 +118,7 @@ impl<'a> Certificate<'a> {
 
 impl<'a> Name<'a> {
     fn read(name: &Tlv<'a>) -> Result<Self, String> {
-        // Only ASCII is allowed, but some authorities write other letters.
+        // RFC 5280 allows only ASCII, but some CAs use UTF-8.
         let text = || str::from_utf8(name.data()).map_err(|error| format!("a name: {error}"));
         Ok(match name.tag().as_u8() {
             Some(0x82) => Self::Dns(text()?),

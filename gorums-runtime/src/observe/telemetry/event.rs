@@ -1,4 +1,4 @@
-//! The events of calls: replies and failures.
+//! The runtime's `tracing` events.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,12 +11,12 @@ use tracing::Level;
 use super::TARGET;
 use crate::rpc::{MethodDescriptor, NodeAddress, NodeId};
 
-/// Whether somebody sees the events of replies.
+/// Returns whether reply events are enabled.
 pub(crate) fn shows_replies() -> bool {
     tracing::enabled!(target: TARGET, Level::TRACE)
 }
 
-/// Emits the event that a node has replied after `duration`.
+/// Logs a node's reply.
 #[inline]
 pub(crate) fn replied(
     node: impl FnOnce() -> Arc<NodeAddress>,
@@ -38,7 +38,7 @@ pub(crate) fn replied(
     );
 }
 
-/// Emits the event that a call failed on a node.
+/// Logs that a call failed on a node.
 pub(crate) fn failed(node: &NodeAddress, duration: Duration, status: &Status) {
     tracing::debug!(
         target: TARGET,
@@ -54,8 +54,7 @@ pub(crate) fn failed(node: &NodeAddress, duration: Duration, status: &Status) {
     );
 }
 
-/// Emits the event that a handler of `method` keeps its turn on a stream of `peer` at `address`, while `waiting`
-/// requests wait behind it, and what to do.
+/// Warns that a handler of `method` blocks `waiting` later requests on its node stream.
 pub(crate) fn kept_turn(
     method: &MethodDescriptor,
     peer: Option<NodeId>,
@@ -77,7 +76,7 @@ pub(crate) fn kept_turn(
     );
 }
 
-/// Emits the event that a handler of `method` has blocked its thread for `duration`.
+/// Warns that a handler of `method` blocked its thread for `duration`.
 #[cold]
 pub(crate) fn blocked(method: &MethodDescriptor, duration: Duration) {
     tracing::warn!(
@@ -101,7 +100,7 @@ pub(crate) fn handler_panicked(method: &MethodDescriptor, message: &str) {
     );
 }
 
-/// Emits the event that a member of this process's system is connected.
+/// Logs a new connection to another system member.
 pub(crate) fn peer_connected(id: NodeId, address: &str) {
     tracing::info!(
         target: TARGET,
@@ -110,7 +109,7 @@ pub(crate) fn peer_connected(id: NodeId, address: &str) {
     );
 }
 
-/// Emits the event that the connection to a member of this process's system is lost.
+/// Logs the loss of the connection to another system member.
 pub(crate) fn peer_lost(id: NodeId, address: &str, reason: &Status) {
     tracing::info!(
         target: TARGET,
@@ -133,53 +132,53 @@ pub(crate) fn same_server(id: NodeId, error: &str) {
     tracing::warn!(target: TARGET, { gorums.node.id = id.get(), error }, "nodes_share_server");
 }
 
-/// Emits the event that the id of the node at `address` follows from its name.
-pub(crate) fn unresolved(address: &str, why: &str) {
+/// Warns that `address` could not be resolved, so the node's id is derived from its name.
+pub(crate) fn unresolved(address: &str, reason: &str) {
     tracing::warn!(
         target: TARGET,
-        { server.address = address, error = why },
+        { server.address = address, error = reason },
         "node_name_unresolved"
     );
 }
 
-/// Emits the event that two processes claim to be the same node, both of which `why` names.
-pub(crate) fn claimed_again(id: Option<NodeId>, why: &str) {
+/// Warns that two processes claim the same node id. `reason` names both.
+pub(crate) fn claimed_again(id: Option<NodeId>, reason: &str) {
     tracing::warn!(
         target: TARGET,
-        { gorums.node.id = id.map(NodeId::get), error = why },
+        { gorums.node.id = id.map(NodeId::get), error = reason },
         "node_id_claimed_again"
     );
 }
 
-/// Emits the event that the handshake with a client at `address` failed.
-pub(crate) fn handshake_failed(why: &str, address: Option<SocketAddr>) {
+/// Warns that the TLS handshake with a client failed.
+pub(crate) fn handshake_failed(reason: &str, address: Option<SocketAddr>) {
     tracing::warn!(
         target: TARGET,
         {
             client.address = address.map(|address| tracing::field::display(address.ip())),
             client.port = address.map(|address| address.port()),
-            error = why,
+            error = reason,
         },
         "tls_handshake_failed"
     );
 }
 
-/// Emits the event that a client at `address` claims to be a member, which its certificate does not prove.
+/// Warns that a client's certificate does not prove the node id that it claims.
 #[cfg(feature = "_tls-any")]
-pub(crate) fn claim_refused(claimed: NodeId, why: &str, address: Option<SocketAddr>) {
+pub(crate) fn claim_refused(claimed: NodeId, reason: &str, address: Option<SocketAddr>) {
     tracing::warn!(
         target: TARGET,
         {
             gorums.peer.id = claimed.get(),
             client.address = address.map(|address| tracing::field::display(address.ip())),
             client.port = address.map(|address| address.port()),
-            error = why,
+            error = reason,
         },
         "node_id_refused"
     );
 }
 
-/// Emits the event that a server failed `count` times to accept a connection.
+/// Warns that accepting a connection failed `count` times.
 pub(crate) fn accept_failed(error: &dyn std::error::Error, count: u64) {
     tracing::warn!(
         target: TARGET,
@@ -192,7 +191,7 @@ pub(crate) fn accept_failed(error: &dyn std::error::Error, count: u64) {
     );
 }
 
-/// Emits the event that a server closed `count` connections beyond its `limit`.
+/// Warns that a server closed `count` connections because of its connection `limit`.
 pub(crate) fn connection_limit_reached(limit: usize, count: u64) {
     tracing::warn!(
         target: TARGET,
@@ -225,7 +224,7 @@ impl Throttle {
     }
 }
 
-/// The time as events have it, as a number.
+/// Converts a duration to the value of a `duration_us` field.
 pub(crate) fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }

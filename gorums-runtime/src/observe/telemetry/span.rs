@@ -1,4 +1,4 @@
-//! The spans of calls.
+//! The `tracing` spans of calls and handlers.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::rpc::{
 #[derive(Debug)]
 pub(crate) struct CallSpan(Span);
 
-/// Creates the span of a call of `$method`, with the fields of its kind of call.
+/// Creates a call's span with the common fields and any extra ones.
 macro_rules! call_span {
     ($name:expr, $method:ident, $timeout:ident, $($field:tt)*) => {
         CallSpan(tracing::debug_span!(
@@ -38,8 +38,8 @@ macro_rules! call_span {
     };
 }
 
-/// Creates the spans of one kind of call to several nodes.
-macro_rules! span_of_nodes {
+/// Defines the span constructor for a kind of multi-node call.
+macro_rules! multi_node_span {
     ($name:ident) => {
         pub(crate) fn $name(
             method: MethodDescriptor,
@@ -58,8 +58,8 @@ macro_rules! span_of_nodes {
     };
 }
 
-/// Creates the spans of one kind of call to one node.
-macro_rules! span_of_node {
+/// Defines the span constructor for a kind of single-node call.
+macro_rules! single_node_span {
     ($name:ident) => {
         pub(crate) fn $name(
             method: MethodDescriptor,
@@ -78,7 +78,7 @@ macro_rules! span_of_node {
     };
 }
 
-/// Creates the span of a handler of `method`, called by `peer` if that is a member of the server's system.
+/// Creates a handler's span. `peer` is the caller's id if it is a system member.
 #[inline]
 pub(crate) fn handler_span(method: &MethodDescriptor, peer: Option<NodeId>) -> Span {
     tracing::debug_span!(
@@ -97,7 +97,7 @@ pub(crate) fn handler_span(method: &MethodDescriptor, peer: Option<NodeId>) -> S
     )
 }
 
-/// Records in the span of the handler that is being polled that it failed with `status`.
+/// Records a failure in the current handler's span.
 #[cold]
 pub(crate) fn handler_failed(status: &Status) {
     let (span, name) = (Span::current(), code_name(status.code()));
@@ -113,11 +113,11 @@ fn fail(span: &Span, error: &str) {
 }
 
 impl CallSpan {
-    span_of_nodes!(quorum_call);
-    span_of_nodes!(responses);
-    span_of_nodes!(multicast);
-    span_of_node!(node_call);
-    span_of_node!(unicast);
+    multi_node_span!(quorum_call);
+    multi_node_span!(responses);
+    multi_node_span!(multicast);
+    single_node_span!(node_call);
+    single_node_span!(unicast);
 
     /// Enters the span until the returned guard is dropped.
     #[inline]
@@ -125,7 +125,7 @@ impl CallSpan {
         (!self.0.is_none()).then(|| self.0.clone().entered())
     }
 
-    /// Records how the call ended, unless it has ended before.
+    /// Records the outcome and closes the span. Later calls do nothing.
     #[inline]
     pub(crate) fn end(&mut self, outcome: CallOutcome) {
         if self.0.is_none() {

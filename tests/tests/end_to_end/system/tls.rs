@@ -184,7 +184,7 @@ async fn a_client_without_a_certificate_or_without_tls_is_refused() {
             Authority::named("another").credentials_trusting(&["client.test"], &[&authority]);
         for (client, why) in [
             (manager().tls(nameless), "requires a client certificate"),
-            (manager().tls(stranger), "its authority is unknown"),
+            (manager().tls(stranger), "its CA is unknown"),
             (manager(), "requires TLS"),
         ] {
             let refused = read_no_qc(client).await.expect_err(why);
@@ -211,7 +211,7 @@ async fn server_that_cannot_prove_its_id_is_not_connected() {
             ),
             (
                 &unknown,
-                "no authority that this process trusts has signed the node's certificate",
+                "the node's certificate is not signed by a trusted CA",
             ),
         ] {
             let members = [(1, NOWHERE.to_string()), (2, address(at).to_string())];
@@ -473,7 +473,7 @@ fn unusable_credentials_are_rejected_with_the_cause() {
             &certificate,
             &key,
             &String::new(),
-            "the certificate of the authority cannot be read",
+            "the CA certificate cannot be read",
         ),
         (&certificate, &another, &trusted, "cannot be used"),
     ] {
