@@ -267,7 +267,8 @@ async fn timeout_from_head_of_line_blocking_names_the_blocking_method() {
     let node = numbered.nodes().next().expect("a node");
     let holding = node.call(wish(1, Wish::Wait)).timeout(10 * second).start();
     tests::settle().await;
-    let ahead = "the handler of an earlier call of numbered.Numbered/Call kept its turn";
+    let ahead =
+        "the handler of an earlier call of numbered.Numbered/Call blocked the node's stream";
     // Only one of the two nodes replies.
     let error = numbered.quorum(request(2)).timeout(second).await;
     let error = error.expect_err("it waits behind the other");
@@ -306,7 +307,7 @@ async fn timeout_from_the_handler_limit_names_the_limit() {
     let late = late.expect_err("two handlers run");
     assert_eq!(late.code(), Code::DeadlineExceeded);
     let text = late.status().message();
-    assert!(text.contains("2 handlers of earlier calls ran"), "{text}");
+    assert!(text.contains("limit of 2 handlers per stream"), "{text}");
     assert!(text.contains("StreamLimits::handlers"), "{text}");
     cluster.gate.open();
     for call in running {

@@ -133,7 +133,7 @@ async fn invalid_addresses_and_id_zero_are_rejected() {
     let error = builder.connect_lazy().await.expect_err("reserved");
     assert_eq!(
         error.to_string(),
-        "node 0 (127.0.0.1:8080): the node id 0 is reserved; choose one from 1 on"
+        "node 0 (127.0.0.1:8080): the node id 0 is reserved; use an id of 1 or higher"
     );
 }
 

@@ -201,7 +201,7 @@ async fn duplicate_and_unknown_nodes_are_rejected() {
     );
     assert_eq!(
         add(0, 3).await,
-        "node 0 (10.0.0.3:4000): the node id 0 is reserved; choose one from 1 on"
+        "node 0 (10.0.0.3:4000): the node id 0 is reserved; use an id of 1 or higher"
     );
     let error = manager.add_address("10.0.0.3").await.expect_err("no port");
     assert!(
@@ -213,7 +213,7 @@ async fn duplicate_and_unknown_nodes_are_rejected() {
     manager.remove_node(Network::id(1)).expect("one is left");
         manager.remove_node(Network::id(2)).expect("none is left");
         let error = manager.remove_node(Network::id(2)).expect_err("removed");
-        assert_eq!(error.to_string(), "there is no node 2, nor any other");
+        assert_eq!(error.to_string(), "there is no node 2; the configuration is empty");
 })
 .await;
 }
@@ -276,7 +276,10 @@ async fn manager_can_start_and_become_empty() {
             let sent = MulticastCall::<Write>::new(&caller, state("a", 1)).start();
             sent.await.expect("there is nobody to miss it");
             let error = register.node(Network::id(1)).expect_err("no nodes");
-            assert_eq!(error.to_string(), "there is no node 1, nor any other");
+            assert_eq!(
+                error.to_string(),
+                "there is no node 1; the configuration is empty"
+            );
 
             let added = manager.add_node(Network::id(1), &Network::address(1));
             added.expect("added");

@@ -13,12 +13,14 @@ use tokio_util::sync::WaitForCancellationFutureOwned;
 use super::{Configuration, ConfigurationError};
 use crate::util::MAX_TIMER;
 
-/// The nodes that a service is called on: always the same ones, or those that there are at the time of each call.
+/// The nodes that a service handle calls: either a fixed set, or a set that is looked up for each
+/// call.
 ///
-/// A [`Configuration`] becomes the former by `into`. [`System::membership`](crate::System::membership),
-/// [`Manager::membership`](crate::Manager::membership) and [`Clients::membership`](crate::server::Clients::membership) are
-/// the latter: a service on one of these needs no replacement when nodes come and go. Each call goes to the nodes of the
-/// moment in which it is made, and stays with them.
+/// A [`Configuration`] converts into a fixed membership.
+/// [`System::membership`](crate::System::membership),
+/// [`Manager::membership`](crate::Manager::membership) and
+/// [`Clients::membership`](crate::server::Clients::membership) are dynamic, so a handle stays
+/// current as nodes come and go. A call keeps the nodes that it was created with.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -33,8 +35,8 @@ use crate::util::MAX_TIMER;
 /// # }
 /// ```
 ///
-/// A majority of a set of nodes that changes need not meet a majority of the set before. Which sets are safe after each other
-/// is up to the protocol that changes them.
+/// Majorities of successive node sets do not necessarily intersect. Your reconfiguration protocol
+/// must ensure that each change is safe.
 #[derive(Clone)]
 pub struct Membership(Source);
 
@@ -45,7 +47,8 @@ enum Source {
 }
 
 impl Membership {
-    /// The nodes that `nodes` returns at the time of each call. The function should be fast, and must not make calls.
+    /// Creates a membership that runs `nodes` for each call. The function should be fast, and must
+    /// not make calls.
     ///
     /// ```
     /// # fn example(system: gorums_runtime::System) -> gorums_runtime::Membership {
@@ -62,7 +65,7 @@ impl Membership {
         Self(Source::Following(Arc::new(nodes)))
     }
 
-    /// The nodes that a call goes to which is made now.
+    /// Returns the current nodes.
     #[inline]
     pub fn now(&self) -> Configuration {
         match &self.0 {
@@ -87,19 +90,19 @@ impl fmt::Debug for Membership {
     }
 }
 
-/// The configurations that a function derives from another one over time: a stream that ends when the manager closes.
-/// [`Configuration::watch`] creates it.
+/// A stream of periodically derived configurations that ends when the manager closes. Created by
+/// [`Configuration::watch`].
 ///
-/// The function is called while the stream is polled, so a reader that has not polled for a while gets the present
-/// result and nothing out of date.
+/// The function runs only when the stream is polled, so a slow reader never receives a stale
+/// result.
 ///
 /// # Panics
 ///
-/// When the function does.
+/// Polling panics if the function panics.
 ///
 /// # Cancel safety
 ///
-/// The stream may be polled, left and polled again.
+/// Waiting for the next configuration is cancel safe.
 #[must_use = "nothing is derived until the stream is polled"]
 pub struct ConfigurationWatch<F> {
     configuration: Configuration,
@@ -126,7 +129,7 @@ impl<F: FnMut(&Configuration) -> Derived> ConfigurationWatch<F> {
     }
 }
 
-// Nothing is pinned in place: what needs a stable address is boxed.
+// No field is structurally pinned.
 impl<F> Unpin for ConfigurationWatch<F> {}
 
 impl<F: FnMut(&Configuration) -> Derived> Stream for ConfigurationWatch<F> {
@@ -152,7 +155,7 @@ impl<F: FnMut(&Configuration) -> Derived> Stream for ConfigurationWatch<F> {
     }
 }
 
-/// Whether both are the same nodes in the same order.
+/// Returns `true` for equal errors, or for the same nodes in the same order.
 fn same(a: &Derived, b: &Derived) -> bool {
     match (a, b) {
         (Ok(a), Ok(b)) => a.size() == b.size() && a.nodes().zip(b.nodes()).all(|(a, b)| a.is(b)),

@@ -21,15 +21,16 @@ use crate::util::{Tasks, debug_is_text};
 
 /// A set of nodes that quorum calls go to.
 ///
-/// It has at least one node, unless it is that of a manager, or of a server's clients, which has none. Calls on no nodes end
-/// at once: quorum calls as [`Incomplete`](crate::errors::QuorumCallErrorKind::Incomplete).
+/// Only the configuration of an empty manager, or of a server without clients, can be empty. Calls
+/// on it end immediately, and quorum calls fail with
+/// [`Incomplete`](crate::errors::QuorumCallErrorKind::Incomplete).
 ///
-/// A cheap immutable value: clones share the nodes, and any number of configurations share a manager's connections. Two
-/// configurations with the same nodes are equal, whatever their order.
+/// Configurations are immutable and cheap to clone, and share their manager's connections. Two
+/// configurations are equal if they have the same nodes, in any order.
 #[derive(Clone)]
 pub struct Configuration(Arc<NodeSet>);
 
-/// Each call counts its handle. The alignment keeps that count away from what all calls read.
+/// Aligned to avoid false sharing with the reference count, which every call updates.
 #[repr(align(128))]
 struct NodeSet {
     id: ConfigurationId,
@@ -38,7 +39,8 @@ struct NodeSet {
 }
 
 impl Configuration {
-    /// The configuration of `nodes`, whose manager runs `tasks`. Repeated nodes are left out.
+    /// Creates a non-empty configuration, ignoring duplicates. `tasks` belongs to the nodes'
+    /// manager.
     pub(crate) fn new(
         nodes: impl IntoIterator<Item = Node>,
         tasks: Tasks,
@@ -55,7 +57,7 @@ impl Configuration {
         Ok(Self::of_manager(distinct, tasks))
     }
 
-    /// The configuration of `nodes`, which may be none. They are different ones.
+    /// Creates a configuration that may be empty. The nodes must be distinct.
     pub(crate) fn of_manager(nodes: Vec<Node>, tasks: Tasks) -> Self {
         Self(Arc::new(NodeSet {
             id: ConfigurationId::of(nodes.iter().map(Node::id)),
@@ -69,43 +71,44 @@ impl Configuration {
         self.0.id
     }
 
-    /// How many nodes there are.
+    /// Returns the number of nodes.
     pub fn size(&self) -> usize {
         self.0.nodes.len()
     }
 
-    /// Whether there are no nodes.
+    /// Returns `true` if there are no nodes.
     pub fn is_empty(&self) -> bool {
         self.0.nodes.is_empty()
     }
 
-    /// The nodes, in the order in which they were given.
+    /// Returns the nodes in order.
     pub fn nodes(&self) -> impl DoubleEndedIterator<Item = &Node> + ExactSizeIterator {
         self.0.nodes.iter()
     }
 
-    /// The nodes' ids, in the same order.
+    /// Returns the node ids in order.
     pub fn node_ids(&self) -> impl DoubleEndedIterator<Item = NodeId> + ExactSizeIterator {
         self.nodes().map(Node::id)
     }
 
-    /// The quorums that are more than half of the nodes. Any two of them have a node in common.
+    /// Returns the majority quorum system of these nodes. Any two of its quorums intersect.
     ///
-    /// Other systems are built of the [node ids](Self::node_ids) in the same way; see [`quorum`](crate::quorum).
+    /// To build other quorum systems from the [node ids](Self::node_ids), see
+    /// [`quorum`](crate::quorum).
     pub fn majority(&self) -> Quorums<NodeId> {
         Quorums::majority(self.node_ids())
     }
 
-    /// Whether the node is one of this configuration.
+    /// Returns `true` if the configuration contains the node.
     pub fn contains(&self, id: NodeId) -> bool {
         self.node_ids().any(|node| node == id)
     }
 
-    /// The node with this id.
+    /// Returns the node with the given id.
     ///
     /// # Errors
     ///
-    /// [`UnknownNode`] when the configuration does not have it.
+    /// Fails if the node is not in this configuration.
     pub fn node(&self, id: NodeId) -> Result<Node, UnknownNode> {
         self.nodes()
             .find(|node| node.id() == id)
@@ -113,48 +116,48 @@ impl Configuration {
             .ok_or_else(|| UnknownNode::new(id, self.node_ids()))
     }
 
-    /// The errors of this configuration's nodes from now on; see [`NodeErrors`].
+    /// Subscribes to the errors of this configuration's nodes; see [`NodeErrors`].
     pub fn node_errors(&self) -> NodeErrors {
-        // The nodes of one manager report to one place.
+        // All nodes of a manager share one error channel.
         let reports = self.any_node().map(|node| node.info().reports.clone());
         let reports = reports.unwrap_or_else(Reports::new);
         reports.listen(&self.0.tasks).of(self.node_ids())
     }
 
-    /// The nodes of this configuration, and then those of `other`.
+    /// Returns this configuration's nodes, followed by the additional nodes of `other`.
     pub fn union(&self, other: &Self) -> Self {
         self.with(other.nodes().cloned())
     }
 
-    /// The nodes that are also in `other`.
+    /// Returns the nodes that are also in `other`.
     ///
     /// # Errors
     ///
-    /// [`ConfigurationError::Empty`] when there is none.
+    /// Returns [`ConfigurationError::Empty`] if no node remains.
     pub fn intersection(&self, other: &Self) -> Result<Self, ConfigurationError> {
         self.filtered(|node| other.contains(node.id()))
     }
 
-    /// The nodes that are not in `other`.
+    /// Returns the nodes that are not in `other`.
     ///
     /// # Errors
     ///
-    /// [`ConfigurationError::Empty`] when there is none.
+    /// Returns [`ConfigurationError::Empty`] if no node remains.
     pub fn difference(&self, other: &Self) -> Result<Self, ConfigurationError> {
         self.filtered(|node| !other.contains(node.id()))
     }
 
-    /// The nodes of this configuration, and then these of the same manager.
+    /// Returns this configuration with `nodes` appended. They must belong to the same manager.
     pub fn with(&self, nodes: impl IntoIterator<Item = Node>) -> Self {
         let nodes = self.nodes().cloned().chain(nodes);
         Self::new(nodes, self.0.tasks.clone()).unwrap_or_else(|_| self.clone())
     }
 
-    /// All nodes except these. Ids that are not in the configuration are ignored.
+    /// Returns this configuration without the given nodes. Unknown ids are ignored.
     ///
     /// # Errors
     ///
-    /// [`ConfigurationError::Empty`] when none is left.
+    /// Returns [`ConfigurationError::Empty`] if no node remains.
     pub fn without(
         &self,
         ids: impl IntoIterator<Item = NodeId>,
@@ -163,14 +166,15 @@ impl Configuration {
         self.filtered(|node| !ids.contains(&node.id()))
     }
 
-    /// All nodes except those that a call failed on: `configuration.without_failed(&error)`.
+    /// Returns this configuration without the nodes at which a call failed:
+    /// `configuration.without_failed(&error)`.
     ///
     /// A majority of the remaining nodes need not be a majority of this configuration. Retry with the original quorums:
     /// [`quorum_of(&configuration.majority())`](crate::AggregateCall::quorum_of).
     ///
     /// # Errors
     ///
-    /// [`ConfigurationError::Empty`] when none is left.
+    /// Returns [`ConfigurationError::Empty`] if no node remains.
     pub fn without_failed(
         &self,
         error: impl AsRef<[NodeError]>,
@@ -178,27 +182,27 @@ impl Configuration {
         self.without(error.as_ref().iter().map(NodeError::node_id))
     }
 
-    /// The first `n` nodes, or all if there are fewer.
+    /// Returns the first `n` nodes, or all if there are fewer.
     ///
     /// # Errors
     ///
-    /// [`ConfigurationError::Empty`] when `n` is 0.
+    /// Returns [`ConfigurationError::Empty`] if `n` is 0.
     pub fn first(&self, n: usize) -> Result<Self, ConfigurationError> {
         Self::new(self.nodes().take(n).cloned(), self.0.tasks.clone())
     }
 
-    /// The nodes in the order of their ids.
+    /// Returns the nodes sorted by id.
     pub fn sorted_by_id(&self) -> Self {
         self.sorted_by_key(Node::id)
     }
 
-    /// The nodes from the fastest to the slowest by [`Node::latency`], followed by those without a measurement.
+    /// Returns the nodes sorted by [`Node::latency`], fastest first. Unmeasured nodes come last.
     pub fn sorted_by_latency(&self) -> Self {
         self.sorted_by_key(|node| node.latency().unwrap_or(Duration::MAX))
     }
 
-    /// The nodes that never failed, followed by the others in the order of their [`Node::last_error`], the most recent
-    /// one last.
+    /// Returns the nodes sorted by the time of their [`Node::last_error`], oldest first. Nodes that
+    /// never failed come before all others.
     pub fn sorted_by_error(&self) -> Self {
         self.sorted_by_key(|node| node.last_error().map(|error| error.at))
     }
@@ -211,7 +215,7 @@ impl Configuration {
         Self::of_manager(nodes, self.0.tasks.clone())
     }
 
-    /// The nodes in an order of your own. The sort is stable.
+    /// Returns the nodes sorted with a comparison function. The sort is stable.
     ///
     /// # Panics
     ///
@@ -223,8 +227,9 @@ impl Configuration {
         Self::of_manager(nodes, self.0.tasks.clone())
     }
 
-    /// Derives a configuration from this one with `derive`, at once and then every `interval`. The stream yields the
-    /// result whenever its nodes or their order have changed. An error of `derive` is yielded in the same way.
+    /// Runs `derive` on this configuration immediately and then every `interval`. The stream yields
+    /// each result, including errors, that differs from the previous one. A different node order
+    /// counts as a change.
     ///
     /// ```no_run
     /// # async fn example(manager: gorums_runtime::Manager) {
@@ -244,7 +249,7 @@ impl Configuration {
     ///
     /// # Panics
     ///
-    /// When `interval` is zero, and outside of a tokio runtime.
+    /// Panics if `interval` is zero, or if called outside a tokio runtime.
     pub fn watch<F>(&self, interval: Duration, derive: F) -> ConfigurationWatch<F>
     where
         F: FnMut(&Self) -> Result<Self, ConfigurationError>,
@@ -257,24 +262,24 @@ impl Configuration {
         Self::new(nodes, self.0.tasks.clone())
     }
 
-    /// How calls travel to the nodes, which are those of one manager.
+    /// Returns the transport of the nodes' manager.
     pub(crate) fn transport(&self) -> Transport {
         self.any_node()
             .map_or_else(Transport::default, Node::transport)
     }
 
-    /// Any of the nodes, for what they have in common.
+    /// Returns an arbitrary node, for reading manager-wide settings.
     pub(crate) fn any_node(&self) -> Option<&Node> {
         self.0.nodes.first()
     }
 
-    /// The node at `index`, in their order. There has to be one.
+    /// Returns the node at `index`. Panics if it is out of bounds.
     #[inline]
     pub(crate) fn node_at(&self, index: usize) -> &Node {
         &self.0.nodes[index]
     }
 
-    /// The background work of the nodes' manager.
+    /// Returns the task group of the nodes' manager.
     pub(crate) fn tasks(&self) -> &Tasks {
         &self.0.tasks
     }
@@ -313,7 +318,7 @@ impl fmt::Display for Configuration {
     }
 }
 
-/// Why a configuration cannot be made.
+/// An error from creating a configuration.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConfigurationError {
@@ -344,7 +349,7 @@ impl UnknownNode {
         }
     }
 
-    /// The id of the requested node.
+    /// Returns the requested id.
     pub fn id(&self) -> NodeId {
         self.id
     }
@@ -353,7 +358,11 @@ impl UnknownNode {
 impl fmt::Display for UnknownNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.known.is_empty() {
-            return write!(f, "there is no node {}, nor any other", self.id);
+            return write!(
+                f,
+                "there is no node {}; the configuration is empty",
+                self.id
+            );
         }
         write!(f, "there is no node {}; the nodes are", self.id)?;
         for (at, id) in self.known.iter().enumerate() {

@@ -33,7 +33,7 @@ const MAX_STREAMS: usize = 4096;
 pub(crate) struct MessageStreams {
     info: Arc<NodeInfo>,
     link: Link,
-    /// How many messages may wait on one stream before a detached call drops its own.
+    /// The queue capacity of each stream. Beyond it, detached calls drop their messages.
     capacity: Capacity,
     /// Least recently used first.
     streams: Mutex<Vec<Arc<MessageStream>>>,
@@ -69,7 +69,7 @@ impl MessageStreams {
         head: Arc<RequestHead>,
         frame: &Frame,
         number: CallNumber,
-        receipt: Receipt,
+        notifier: Receipt,
     ) -> Result<(Arc<Queue>, bool), Status> {
         let mut streams = self.streams.lock();
         let mut previous = None;
@@ -80,10 +80,10 @@ impl MessageStreams {
             let stream = &streams[index];
             // Counted first, so that a concurrent failure cannot miss the message.
             stream.messages.fetch_add(1, Ordering::Relaxed);
-            if let Some(had_room) = stream.queue.push_one_way(frame, number, receipt.clone()) {
+            if let Some(had_capacity) = stream.queue.push_one_way(frame, number, notifier.clone()) {
                 let queue = Arc::clone(&stream.queue);
                 streams[index..].rotate_left(1);
-                return Ok((queue, had_room));
+                return Ok((queue, had_capacity));
             }
             stream.messages.fetch_sub(1, Ordering::Relaxed);
             previous = Some(stream.ended.clone());
@@ -99,7 +99,7 @@ impl MessageStreams {
             streams[evicted].queue.close();
         }
         let queue = Arc::new(Queue::new(self.capacity));
-        queue.push_one_way(frame, number, receipt);
+        queue.push_one_way(frame, number, notifier);
         let stream = Arc::new(MessageStream {
             head,
             queue: Arc::clone(&queue),
@@ -219,8 +219,8 @@ impl Drop for StreamTask {
     }
 }
 
-/// Sends `requests` over `channel`, and returns the encoded reply. Dropping the future withdraws the call: the server sees
-/// that the stream is not whole.
+/// Sends `requests` over `channel`, and returns the encoded reply. Dropping the future cancels the
+/// call, and the server sees an incomplete stream.
 pub(crate) async fn upload(
     channel: impl GrpcService<Body, Error = Status, ResponseBody = Body>,
     requests: BoxStream<'static, AnyMessage>,

@@ -46,7 +46,6 @@ fn put_prefix(frame: &mut BytesMut, is_compressed: bool, len: usize) {
 #[cfg(feature = "gzip")]
 const GZIP_LEVEL: u32 = 6;
 
-/// Compresses `message`.
 #[cfg(any(feature = "gzip", feature = "zstd"))]
 fn compress(encoding: CompressionEncoding, message: &[u8]) -> Result<Vec<u8>, Status> {
     let compressed = match encoding {

@@ -20,7 +20,7 @@ use crate::wire::FAILURES;
 pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
 
-/// Headers of responses, which mean nothing in requests.
+/// Response-only headers, which are removed from requests.
 const NOT_IN_REQUESTS: [HeaderName; 3] = [
     HeaderName::from_static("grpc-status"),
     HeaderName::from_static("grpc-message"),
@@ -71,7 +71,7 @@ impl RequestHead {
         self.headers.insert(FAILURES, HeaderValue::from_static("1"));
     }
 
-    /// Checks that servers accept the headers.
+    /// Checks the headers against the size limit.
     pub(super) fn check(&self) -> Result<(), Status> {
         check_headers(
             self.path.as_str(),
@@ -93,7 +93,7 @@ impl RequestHead {
         self.deadline
     }
 
-    /// The largest size of a reply.
+    /// Returns the size limit for replies.
     pub(super) fn max_message_size(&self) -> MessageSize {
         self.options.max_message_size
     }
@@ -108,7 +108,7 @@ impl RequestHead {
         request
     }
 
-    /// Sends a request with `body` on the channel of `link`, and waits for the head of the node's response.
+    /// Sends a request on the node's channel, and waits for the response headers.
     pub(super) async fn send(
         &self,
         link: &Link,
@@ -122,7 +122,8 @@ impl RequestHead {
         Ok((response, server))
     }
 
-    /// Waits until `service` is ready, and returns a client that uses it, with the arguments of a call with `message`.
+    /// Waits until `service` is ready. Returns a tonic client for it, and the request and path to
+    /// call it with.
     pub(super) async fn open<S, T>(
         &self,
         service: S,
@@ -138,12 +139,12 @@ impl RequestHead {
         Ok((client, request, self.path.clone()))
     }
 
-    /// Returns a client that reads the responses of `service` as tonic does.
+    /// Returns a tonic client for `service`, with the manager's size limit and compression.
     pub(super) fn client<S>(&self, service: S) -> Grpc<S> {
-        let most = self.options.max_message_size.most();
+        let max_bytes = self.options.max_message_size.most();
         let mut client = Grpc::new(service)
-            .max_decoding_message_size(most)
-            .max_encoding_message_size(most);
+            .max_decoding_message_size(max_bytes)
+            .max_encoding_message_size(max_bytes);
         if let Some(encoding) = self.options.send_compressed {
             // This only announces the encoding, because the frame is already compressed.
             client = client.send_compressed(encoding);

@@ -52,17 +52,18 @@ impl EncodedRequest {
         }
     }
 
-    /// Sends the request to one node and waits for its reply. Signs `receipt` when a connection has taken the request; an
-    /// error may come from before or after that. Dropping the future cancels the request at the server.
-    pub(crate) async fn send<R>(self, link: Link, receipt: Option<Receipt>) -> Result<R, Status>
+    /// Sends the request to one node and waits for the reply. The notifier completes when a
+    /// connection takes the request; an error can occur before or after that. Dropping the future
+    /// cancels the request.
+    pub(crate) async fn send<R>(self, link: Link, notifier: Option<Receipt>) -> Result<R, Status>
     where
         R: Message + Default + 'static,
     {
-        decode(self.exchange(link, receipt).await?.bytes)
+        decode(self.exchange(link, notifier).await?.bytes)
     }
 
-    /// Sends the request to one node, which answers with a stream of replies. Returns these encoded. Dropping the stream cancels
-    /// the request.
+    /// Sends the request to one node, and returns its stream of encoded replies. Dropping the
+    /// stream cancels the request.
     pub(crate) fn replies(
         self,
         link: Link,
@@ -79,36 +80,36 @@ impl EncodedRequest {
             .map_err(move |status| normalise(limit.name(status, "reply"), deadline))
     }
 
-    /// Sends the request as a message on the node's stream of its method. Returns the queue in which it waits, and whether that
-    /// had room for it.
+    /// Enqueues the request on the node's message stream for its method. Returns the queue, and
+    /// whether it had capacity.
     pub(crate) fn send_message(
         self,
         streams: &MessageStreams,
         number: CallNumber,
-        receipt: Receipt,
+        notifier: Receipt,
     ) -> Result<(Arc<Queue>, bool), Status> {
         let frame = Frame::Large(self.frame?);
-        streams.send(self.head, &frame, number, receipt)
+        streams.send(self.head, &frame, number, notifier)
     }
 
-    /// The same, but returns the reply encoded.
+    /// Like [`send`](Self::send), but does not decode the reply.
     pub(crate) async fn exchange(
         self,
         link: Link,
-        receipt: Option<Receipt>,
+        notifier: Option<Receipt>,
     ) -> Result<EncodedReply, Status> {
         let Self { head, frame } = self;
         let reply = async {
             let frame = frame?;
             if let Some(direct) = link.direct() {
                 let request = Arc::clone(&head);
-                let response = direct.exchange(move || request.request(()), frame, receipt);
+                let response = direct.exchange(move || request.request(()), frame, notifier);
                 let mut response = response.await?;
                 let server = link.check_answer(&mut response)?;
                 let bytes = response::reply(response, &head).await?;
                 return Ok(EncodedReply { bytes, server });
             }
-            let body = Body::new(FrameBody::new(frame, receipt));
+            let body = Body::new(FrameBody::new(frame, notifier));
             let (response, server) = head.send(&link, body).await?;
             let bytes = response::reply(response, &head).await?;
             Ok(EncodedReply { bytes, server })
@@ -118,24 +119,24 @@ impl EncodedRequest {
     }
 }
 
-/// A body of one frame. It does not report its size, because gRPC has no use for the header that would announce it.
+/// A request body of one frame, shared by all nodes. It has no size hint, because gRPC does not use
+/// `content-length`.
 ///
-/// It shares that frame with the requests to all nodes, and the frame ends the request's stream. tonic's own bodies end theirs
-/// with another, empty frame, so that the message is a small frame which does not end its stream. An HTTP/2 server buffers only
-/// so many of these until its handlers read them, and then closes the connection (`too_many_data_frames`). One burst of calls is
-/// enough for that.
+/// The frame carries END_STREAM. tonic 0.14 sends that flag in a separate empty frame, but h2 0.4
+/// limits buffered small frames without it. One burst of calls can then close the connection with
+/// `too_many_data_frames`.
 #[derive(Debug)]
 pub(crate) struct FrameBody {
     frame: Option<Bytes>,
-    receipt: Option<Receipt>,
+    notifier: Option<Receipt>,
 }
 
 impl FrameBody {
-    /// Creates the body of `frame`. Signs `receipt` when the transport takes the frame.
-    fn new(frame: Bytes, receipt: Option<Receipt>) -> Self {
+    /// Creates the body. The notifier completes when the transport takes the frame.
+    fn new(frame: Bytes, notifier: Option<Receipt>) -> Self {
         Self {
             frame: Some(frame),
-            receipt,
+            notifier,
         }
     }
 }
@@ -149,8 +150,8 @@ impl http_body::Body for FrameBody {
         _: &mut Context<'_>,
     ) -> Poll<Option<Result<http_body::Frame<Bytes>, Infallible>>> {
         let frame = self.frame.take();
-        if let Some(receipt) = self.receipt.take() {
-            receipt.sign(Ok(()));
+        if let Some(notifier) = self.notifier.take() {
+            notifier.sign(Ok(()));
         }
         Poll::Ready(frame.map(|frame| Ok(http_body::Frame::data(frame))))
     }

@@ -1,7 +1,7 @@
 //! Reads the responses of nodes.
 //!
-//! tonic reads every response as a stream of messages, through a buffer of 8 KiB, boxes and a state machine. Most calls have
-//! one reply, and that is one frame, which this code decodes in place.
+//! tonic 0.14 reads every response as a message stream, through an 8 KiB buffer and boxed state.
+//! Most responses are a single frame, which this module decodes in place.
 
 use std::convert::Infallible;
 use std::future::{Ready, poll_fn, ready};
@@ -21,7 +21,7 @@ use super::headers::{ENCODING, RequestHead};
 use crate::net::channel::checked;
 use crate::rpc::{AnyCodec, AnyMessage, MessageSize, status};
 
-/// The header that says how a call ended. It precedes the body only if there is no reply.
+/// The gRPC status. It is in the headers only in a trailers-only response.
 const STATUS: &str = "grpc-status";
 
 /// Reads the encoded reply from the `response` to a request with `head`.
@@ -45,7 +45,7 @@ where
     let (parts, body) = response.into_parts();
     let mut body = pin!(body);
     let mut received = Received::default();
-    // A node may send empty frames without end. `cooperative` yields to other tasks, so that deadlines still hold.
+    // A node can send empty frames forever. `cooperative` yields so that deadlines still fire.
     while let Some(frame) = cooperative(poll_fn(|cx| body.as_mut().poll_frame(cx))).await {
         let trailers = match frame?.into_data() {
             Ok(data) => {
@@ -66,15 +66,15 @@ where
         }
     }
     Err(Status::unknown(
-        "the response ended without a status, as if it had been cut off on the way",
+        "the response ended without a status; a proxy may have truncated it",
     ))
 }
 
-/// The part of a message that has arrived, including the prefix that says its length.
+/// A partially received message, including its length prefix.
 #[derive(Default)]
 struct Received {
     first: Bytes,
-    /// All of it, if there is more than the first frame.
+    /// The concatenated frames, used only if there are several.
     joined: BytesMut,
 }
 
@@ -106,7 +106,7 @@ impl Received {
         }
     }
 
-    /// The length of the message, once its prefix has arrived.
+    /// Returns the message length once the prefix has arrived.
     fn len(&self) -> Option<usize> {
         let [_, length @ ..] = *self.bytes().first_chunk::<PREFIX>()?;
         Some(u32::from_be_bytes(length) as usize)
@@ -115,9 +115,10 @@ impl Received {
     /// Returns the message, once the body has ended.
     fn message(self) -> Result<Bytes, Status> {
         let len = self.len();
-        let mut bytes = match self.joined.is_empty() {
-            true => self.first,
-            false => self.joined.freeze(),
+        let mut bytes = if self.joined.is_empty() {
+            self.first
+        } else {
+            self.joined.freeze()
         };
         match (bytes.first(), len) {
             (Some(0), Some(len)) if bytes.len() == PREFIX + len => Ok(bytes.split_off(PREFIX)),
@@ -131,7 +132,7 @@ impl Received {
     }
 }
 
-/// Lets tonic read the response: it is compressed, a status without a reply, or not gRPC.
+/// Falls back to tonic for compressed, trailers-only and non-gRPC responses.
 async fn read_by_tonic(
     response: http::Response<Body>,
     head: &RequestHead,
@@ -143,7 +144,7 @@ async fn read_by_tonic(
         .map_err(|status| head.max_message_size().name(status, "reply"))
 }
 
-/// Reads the encoded replies from the `response` to a request with `head`, if the method streams them.
+/// Returns the stream of encoded replies in `response`.
 pub(super) async fn replies(
     response: http::Response<Body>,
     head: &RequestHead,
@@ -154,16 +155,16 @@ pub(super) async fn replies(
     Ok(replies.into_inner())
 }
 
-/// A client of tonic whose next call has this response, whatever its request is.
-fn reader(response: http::Response<Body>, head: &RequestHead) -> Grpc<Answered> {
+/// Returns a tonic client whose next call yields `response`, to reuse tonic's decoder.
+fn reader(response: http::Response<Body>, head: &RequestHead) -> Grpc<StoredResponse> {
     let response = checked(response, head.deadline(), ());
-    head.client(Answered(Some(response)))
+    head.client(StoredResponse(Some(response)))
 }
 
-/// A service that already has its response.
-struct Answered(Option<http::Response<Body>>);
+/// A service that returns a stored response.
+struct StoredResponse(Option<http::Response<Body>>);
 
-impl tower::Service<http::Request<Body>> for Answered {
+impl tower::Service<http::Request<Body>> for StoredResponse {
     type Response = http::Response<Body>;
     type Error = Infallible;
     type Future = Ready<Result<http::Response<Body>, Infallible>>;
@@ -202,14 +203,14 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_put_together_of_any_frames() {
+    fn message_is_reassembled_across_frames() {
         let message = Ok(Bytes::from_static(b"abc"));
         assert_eq!(received(&[b"\0\0\0\0\x03abc"]), message);
         assert_eq!(received(&[b"\0\0\0", b"\0\x03a", b"", b"bc"]), message);
         assert_eq!(received(&[b"", b"\0\0\0\0\0"]), Ok(Bytes::new()));
     }
 
-    /// A body of empty frames without end.
+    /// An endless body of empty frames.
     struct Endless;
 
     impl http_body::Body for Endless {
@@ -233,7 +234,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_response_of_empty_frames_without_end_leaves_other_tasks_their_turn() {
+    async fn endless_empty_frames_do_not_starve_other_tasks() {
         let options = Arc::new(MessageOptions::new(1024));
         let envelope = Envelope::new::<Call>(None, Deadline::none(), Instant::now());
         let head = RequestHead::new(&envelope, options);
@@ -250,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_message_is_an_error() {
+    fn malformed_messages_are_errors() {
         assert_eq!(received(&[]), Err(Code::Internal));
         assert_eq!(received(&[b"\0\0\0\0"]), Err(Code::Internal));
         assert_eq!(received(&[b"\0\0\0\0\x03", b"ab"]), Err(Code::Internal));

@@ -1,4 +1,4 @@
-//! Decided calls that go on at a node, over plain gRPC.
+//! Stragglers over plain gRPC: unanswered RPCs of calls that are already decided.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,11 +7,10 @@ use futures::future::{AbortHandle, abortable};
 
 use crate::util::{Mutex, Tasks};
 
-/// One node's calls that go on after they were decided, so that a replica that lags still applies a write.
+/// The tasks that finish one node's stragglers, so that a slow replica still applies a write.
 ///
-/// At most `limit` of them are unfinished. Beyond that, each new one withdraws the oldest, which its server has
-/// accepted long ago. Withdrawals thus come one by one, and never look like the bursts of resets after which HTTP/2
-/// servers close a connection.
+/// At `limit`, a new straggler cancels the oldest, which the server accepted long ago. Resets
+/// therefore arrive one at a time and do not trigger the server's rapid-reset protection.
 #[derive(Debug)]
 pub(crate) struct StragglerTasks {
     limit: usize,
@@ -21,7 +20,7 @@ pub(crate) struct StragglerTasks {
 
 #[derive(Debug, Default)]
 struct Unfinished {
-    /// The number of the next call.
+    /// The key of the next straggler.
     next: u64,
     oldest_first: BTreeMap<u64, AbortHandle>,
 }
@@ -35,21 +34,20 @@ impl StragglerTasks {
         }
     }
 
-    /// How many calls go on.
     #[cfg(feature = "metrics")]
     pub(crate) fn len(&self) -> usize {
         self.unfinished.lock().oldest_first.len()
     }
 
-    /// Lets `call` go on until it ends.
+    /// Runs `call` in the background.
     pub(crate) fn push(&self, call: impl Future<Output = ()> + Send + 'static) {
         if self.limit == 0 {
             return;
         }
-        let (call, withdraw) = abortable(call);
+        let (call, abort) = abortable(call);
         let mut unfinished = self.unfinished.lock();
-        let place = Place(Arc::clone(&self.unfinished), unfinished.next);
-        unfinished.oldest_first.insert(place.1, withdraw);
+        let entry = EntryGuard(Arc::clone(&self.unfinished), unfinished.next);
+        unfinished.oldest_first.insert(entry.1, abort);
         unfinished.next += 1;
         let is_full = unfinished.oldest_first.len() > self.limit;
         let oldest = is_full.then(|| unfinished.oldest_first.pop_first());
@@ -58,17 +56,17 @@ impl StragglerTasks {
             oldest.abort();
         }
         self.tasks.spawn(async move {
-            let _place = place;
-            // An error says that it was withdrawn.
+            let _entry = entry;
+            // An error means that the straggler was evicted.
             let _ = call.await;
         });
     }
 }
 
-/// The place of a call among the unfinished ones, which it leaves when it ends, however it ends.
-struct Place(Arc<Mutex<Unfinished>>, u64);
+/// A guard that removes a straggler's entry when its task ends or is dropped.
+struct EntryGuard(Arc<Mutex<Unfinished>>, u64);
 
-impl Drop for Place {
+impl Drop for EntryGuard {
     fn drop(&mut self) {
         self.0.lock().oldest_first.remove(&self.1);
     }
@@ -81,9 +79,9 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn calls_that_have_ended_are_not_kept() {
+    async fn finished_stragglers_are_removed() {
         let stragglers = StragglerTasks::new(16_384, Tasks::new());
-        // One goes on, and is kept.
+        // This one never finishes.
         stragglers.push(std::future::pending());
         for _ in 0..100 {
             stragglers.push(std::future::ready(()));

@@ -25,7 +25,7 @@ use crate::rpc::{Introduction, MessageSize, NodeId, NodeSpec, Side, Transport, a
 use crate::util::timer_or;
 use crate::wire::Capacity;
 
-/// Sets up a [`Manager`].
+/// A builder for a [`Manager`].
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), gorums_runtime::errors::ManagerError> {
@@ -51,9 +51,9 @@ pub struct ManagerBuilder {
     transport: Transport,
     keep_connected: bool,
     allow_shared_servers: bool,
-    /// The node that is this process itself, and the connector that leads to it.
+    /// This process's own node id, and its in-process connector.
     itself: Option<(NodeId, Connector)>,
-    /// What serves the calls that the nodes make to this client. `None` if it accepts none.
+    /// The service for reverse calls, if this client accepts them.
     reverse: Option<ReverseService>,
 }
 
@@ -91,10 +91,11 @@ impl ManagerBuilder {
         }
     }
 
-    /// Adds a node at `address` (`host:port`) whose id is derived from its IP address, as [`NodeId::from_address`] does. A
-    /// name is resolved for that when the manager is created, and has to be known by then; of several IP addresses, the
-    /// first IPv4 one counts, or else the first. Give the node an id with [`node`](Self::node) if its name may be
-    /// unknown, or its address may change.
+    /// Adds a node at `address` (`host:port`), with an id derived by [`NodeId::from_address`].
+    ///
+    /// A host name is resolved when the manager is created. The id comes from its first IPv4
+    /// address, or its first address if there is none. Use [`node`](Self::node) if the name may not
+    /// resolve yet or its address may change.
     pub fn address(mut self, address: impl Into<String>) -> Self {
         self.nodes.push((None, address.into()));
         self
@@ -107,9 +108,10 @@ impl ManagerBuilder {
         self
     }
 
-    /// Adds a node at `address` (`host:port`) with an id of your choice, above 0. A name is resolved in each attempt to
-    /// connect, and all of its IP addresses are tried. On Unix, `unix:PATH` is the address of a socket in the file
-    /// system, for which a [connector](Self::connector) is not asked.
+    /// Adds a node at `address` (`host:port`) with a nonzero `id`.
+    ///
+    /// A host name is resolved on every connection attempt, and all its IP addresses are tried. On
+    /// Unix, `unix:PATH` names a Unix socket, which bypasses the [connector](Self::connector).
     pub fn node(mut self, id: NodeId, address: impl Into<String>) -> Self {
         self.nodes.push((Some(id), address.into()));
         self
@@ -136,42 +138,48 @@ impl ManagerBuilder {
         self
     }
 
-    /// Limits the decided quorum calls that go on at a node that has not answered them. Beyond the limit, the oldest is
-    /// withdrawn. With 0, a decided call is withdrawn at once from the nodes that have not answered.
+    /// Limits the stragglers per node: unanswered requests of quorum calls that are already
+    /// decided. At the limit, the oldest is cancelled. With 0, the remaining requests are cancelled
+    /// as soon as a call is decided.
     pub fn straggler_limit(mut self, calls: usize) -> Self {
         self.limits.stragglers = calls;
         self
     }
 
-    /// Limits the one-way calls in flight per node with [`Transport::Grpc`]: those that the node's server has not
-    /// answered yet. Beyond the limit, which is at least 1, one-way calls wait for room. Each method that takes a
-    /// stream has a limit of its own, as high, on the multicasts that wait for the connection. For node streams, see
+    /// Limits the unanswered one-way calls per node with [`Transport::Grpc`]. The minimum is 1.
+    ///
+    /// At the limit, further one-way calls wait. Each client-streaming method has a separate limit
+    /// of the same size for its queued multicasts. For node streams, see
     /// [`queue_limit`](Self::queue_limit).
     pub fn one_way_limit(mut self, calls: usize) -> Self {
         self.limits.one_way = calls.clamp(1, Semaphore::MAX_PERMITS);
         self
     }
 
-    /// Sets how calls travel to the nodes. The default is [`Transport::NodeStream`].
+    /// Sets the transport for calls. The default is [`Transport::NodeStream`].
     pub fn transport(mut self, transport: Transport) -> Self {
         self.transport = transport;
         self
     }
 
-    /// Opens a node stream to each node at once, in the background, and keeps it open: after a failure it is opened
-    /// again once the [back-off](Self::backoff) has passed, whether there are calls or not. A node that comes up is
-    /// thus connected within one step of the back-off. Without this option a node is connected when it is first called.
+    /// Keeps a node stream open to every node, even without calls.
     ///
-    /// [`Manager::connectivity`] reports which nodes are connected. With [`Transport::Grpc`] the streams carry no calls
-    /// and serve that purpose alone.
+    /// Streams are opened in the background, and reopened after the [back-off](Self::backoff) when
+    /// they fail. A node that comes up is therefore connected within one back-off step. By default,
+    /// a stream is opened by the first call.
+    ///
+    /// [`Manager::connectivity`] reports which nodes are connected. With [`Transport::Grpc`], the
+    /// streams carry no calls and only track connectivity.
     pub fn keep_connected(mut self) -> Self {
         self.keep_connected = true;
         self
     }
 
-    /// Refuses a node that says it has another id than the one given here, with `FailedPrecondition` and both ids: its
-    /// address belongs to another member by now. Members of a [`System`](crate::System) say their ids when a node
-    /// stream is opened; other servers say none, and pass. Systems always check.
+    /// Rejects a node that announces a different id than the configured one, as happens when its
+    /// address is reassigned. Calls fail with `FailedPrecondition`, and the message names both ids.
+    ///
+    /// Only members of a [`System`](crate::System) announce an id; other servers pass the check.
+    /// Systems always enable it.
     pub fn check_node_ids(mut self) -> Self {
         self.connection.check_node_ids = true;
         self
@@ -187,42 +195,43 @@ impl ManagerBuilder {
         self
     }
 
-    /// The same options for nodes that are clients of a server.
+    /// Adapts the options for a server's calls to its clients.
     pub(crate) fn of_clients(mut self) -> Self {
         self.messages.meter = self.messages.meter.of_clients();
         self
     }
 
-    /// The same options for other nodes.
+    /// Removes the nodes and keeps the options.
     pub(crate) fn without_nodes(mut self) -> Self {
         self.nodes.clear();
         self
     }
 
-    /// Makes the manager that of a member of a system: it introduces itself, refuses nodes with other ids, keeps all
-    /// connected, and reaches itself through `connector`.
+    /// Configures the manager of a system member. It sends its identity, checks node ids, keeps all
+    /// nodes connected, and reaches itself through `connector`.
     pub(crate) fn member(mut self, introduction: Introduction, connector: Connector) -> Self {
         self.itself = Some((introduction.id(), connector));
         self.connection.introduction = Some(introduction);
         self.keep_connected().check_node_ids()
     }
 
-    /// Connects to the members of a system by TLS, in place of the user's.
+    /// Sets the TLS configuration for a system's members, replacing any set by the user.
     #[cfg(feature = "_tls-any")]
     pub(crate) fn members_tls(mut self, tls: Dialled) -> Self {
         self.connection.tls = Some(tls);
         self
     }
 
-    /// Lets the nodes call this client, which `service` serves.
+    /// Accepts reverse calls from the nodes, and handles them with `service`.
     pub(crate) fn reverse_service(mut self, service: ReverseService) -> Self {
         self.reverse = Some(service);
         self.keep_connected()
     }
 
-    /// Limits the messages, at least 1, and their bytes that wait to be sent on the stream to a node, with
-    /// [`Transport::NodeStream`]. Beyond the limit, a quorum call fails on the node at once with `ResourceExhausted`; calls
-    /// to one node and one-way calls wait for room.
+    /// Limits the send queue of each node stream, in messages (at least 1) and bytes.
+    ///
+    /// When the queue is full, a quorum call fails at that node with `ResourceExhausted`.
+    /// Single-node and one-way calls wait for capacity.
     pub fn queue_limit(mut self, messages: usize, bytes: usize) -> Self {
         self.limits.queue = Capacity {
             messages: messages.max(1),
@@ -231,17 +240,17 @@ impl ManagerBuilder {
         self
     }
 
-    /// Creates the manager, and waits until it is connected to every node: until each has begun HTTP/2, so that a node that
-    /// does not serve, or refuses this process's certificate, is found out here.
+    /// Creates the manager and connects to every node. It waits for each HTTP/2 handshake, so it
+    /// detects a node that is not serving or that rejects this process's certificate.
     ///
     /// # Errors
     ///
-    /// When an invalid address or option, a duplicate or the id 0 was given, or when a node cannot be
-    /// connected to, or does not answer, within the connect timeout: the error names all such nodes.
+    /// Fails on an invalid address or option, a duplicate node, or the id 0. Also fails if any node
+    /// does not connect within the connect timeout; the error lists all such nodes.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     ///
     /// # Cancel safety
     ///
@@ -273,16 +282,17 @@ impl ManagerBuilder {
     /// Creates the manager without connecting: each node is connected when it is first called. While a node is down,
     /// calls to it fail.
     ///
-    /// A node that was given without an id, and whose name cannot be resolved, gets an id that follows from its name in place
-    /// of its IP address: another one than in processes that could resolve it. A warning says so.
+    /// If a node has no explicit id and its name does not resolve, the id is derived from the name
+    /// and a warning is logged. That id differs from the one in processes that can resolve the
+    /// name.
     ///
     /// # Errors
     ///
-    /// When an invalid address or option, a duplicate or the id 0 was given.
+    /// Fails on an invalid address or option, a duplicate node, or the id 0.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     pub async fn connect_lazy(self) -> Result<Manager, ManagerError> {
         let dialer = self.dialer();
         let destinations = self.resolve(&dialer, true).await?;
@@ -297,7 +307,7 @@ impl ManagerBuilder {
         Dialer::new(self.connection.clone(), self.shared(), self.itself.clone())
     }
 
-    /// What the nodes of a manager with these options have in common.
+    /// Creates the state shared by all nodes of a new manager.
     pub(crate) fn shared(&self) -> Shared {
         let mut messages = self.messages.clone();
         match &self.connection.introduction {
@@ -319,7 +329,7 @@ impl ManagerBuilder {
         }
     }
 
-    /// Resolves the nodes' addresses, and checks that no two lead to the same node, and that TLS is possible.
+    /// Resolves the nodes' addresses, and checks for duplicates and unusable TLS credentials.
     async fn resolve(
         &self,
         dialer: &Dialer,
@@ -342,24 +352,24 @@ impl ManagerBuilder {
     }
 }
 
-/// The connections to the nodes.
+/// Connection options.
 impl ManagerBuilder {
     /// The default of [`connect_timeout`](Self::connect_timeout).
     pub const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-    /// Bounds each attempt to connect to a node, in which its name is resolved, all of its IP addresses are tried, and
-    /// the TLS handshake is made. [`connect`](Self::connect) then waits as long for the first answer of the node. The
-    /// default, which zero selects, is [`DEFAULT_CONNECT_TIMEOUT`](Self::DEFAULT_CONNECT_TIMEOUT).
+    /// Sets the timeout of each connection attempt. It covers name resolution, dialing all IP
+    /// addresses, and the TLS and HTTP/2 handshakes. Zero selects the default,
+    /// [`DEFAULT_CONNECT_TIMEOUT`](Self::DEFAULT_CONNECT_TIMEOUT).
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.connection.connect_timeout = timer_or(timeout, Self::DEFAULT_CONNECT_TIMEOUT);
         self
     }
 
-    /// Resolves names with `resolve` in place of the system's resolver. It gets the address of a node as it was given, in
-    /// lower case, if that is not `ip:port`, and returns the IP addresses to try, in order.
+    /// Replaces the system resolver. `resolve` receives a node's `host:port` in lower case, and
+    /// returns the socket addresses to try, in order. It is not called for IP addresses.
     ///
-    /// A name is resolved in each attempt to connect, so a node may move, and a name that is not known yet fails that
-    /// attempt only. A panic of `resolve` counts as a failed attempt.
+    /// Names are resolved on every connection attempt, so a node can move, and an unknown name
+    /// fails only that attempt. A panic in `resolve` counts as a failed attempt.
     ///
     /// ```no_run
     /// # fn example(builder: gorums_runtime::ManagerBuilder) -> gorums_runtime::ManagerBuilder {
@@ -380,11 +390,11 @@ impl ManagerBuilder {
         self
     }
 
-    /// Connects with `connect` in place of TCP: in memory, under simulation, or through a tunnel. Names are still
-    /// [resolved](Self::resolver).
+    /// Replaces TCP with `connect`, for example for in-memory connections, simulations or tunnels.
+    /// Names are still [resolved](Self::resolver).
     ///
-    /// A panic of `connect`, or of the future that it returns, counts as a failed attempt. A panic of the connection
-    /// counts as its loss.
+    /// A panic in `connect` or its future counts as a failed attempt. A panic in the connection's
+    /// I/O counts as a broken connection.
     pub fn connector<F, Fut, C>(mut self, connect: F) -> Self
     where
         F: Fn(SocketAddr) -> Fut + Send + Sync + 'static,
@@ -397,21 +407,22 @@ impl ManagerBuilder {
 
     /// Sets the time between failed attempts to connect to a node. The default is [`Backoff::default`].
     ///
-    /// A call that needs a connection during an attempt waits for its outcome, and fails with `Unavailable` if the
-    /// attempt does. After a connection that was established breaks, the next attempt is made at once.
+    /// A call made during an attempt waits for it, and fails with `Unavailable` if the attempt
+    /// fails. When an established connection breaks, the next attempt starts without delay.
     pub fn backoff(mut self, backoff: Backoff) -> Self {
         self.connection.backoff = backoff;
         self
     }
 
-    /// Sends an HTTP/2 ping to a node from which nothing has arrived for `interval`, even if no call is in flight. If
-    /// nothing arrives for `timeout` after that, the connection is closed, and calls in flight fail with `Unavailable`.
-    /// Zero selects a server's defaults: 10 s for `interval`, and 5 s for `timeout`.
+    /// Sends an HTTP/2 ping after `interval` without data from a node, even if no call is in
+    /// flight. If nothing arrives within `timeout`, the connection is closed and its calls fail
+    /// with `Unavailable`. Zero selects the server's defaults: 10 s for `interval` and 5 s for
+    /// `timeout`.
     ///
-    /// By default there are no pings. Node streams to servers of this crate do without them; see
-    /// [`stream_keep_alive`](Self::stream_keep_alive). With [`Transport::Grpc`], and with node
-    /// streams to servers in Go, only the deadlines of calls then detect a node whose host or network has vanished: **a
-    /// call without a deadline waits for as long as the operating system keeps the connection**. Set one of the two:
+    /// Node streams to servers of this crate do not need pings; see
+    /// [`stream_keep_alive`](Self::stream_keep_alive). With [`Transport::Grpc`] or Go servers, only
+    /// a deadline detects a vanished host: **a call without a deadline waits for as long as the
+    /// operating system keeps the connection**. Set one of the following:
     ///
     /// * a timeout for every call, with [`CallOptions::with_timeout`](crate::CallOptions::with_timeout). Nodes that hang need one
     ///   anyway, because their connections still answer pings;
@@ -433,14 +444,15 @@ impl ManagerBuilder {
     /// The default of [`stream_keep_alive`](Self::stream_keep_alive): 5 seconds.
     pub const DEFAULT_STREAM_KEEP_ALIVE: Duration = MessageOptions::STREAM_KEEP_ALIVE;
 
-    /// Asks each node to send something on its stream at least every `interval`, clamped to between a second and an
-    /// hour. The default is [`DEFAULT_STREAM_KEEP_ALIVE`](Self::DEFAULT_STREAM_KEEP_ALIVE). `None` turns it off.
+    /// Asks each node for a keepalive message on its stream every `interval`, clamped to between
+    /// one second and one hour. The default is
+    /// [`DEFAULT_STREAM_KEEP_ALIVE`](Self::DEFAULT_STREAM_KEEP_ALIVE), and `None` disables
+    /// keepalives.
     ///
-    /// If nothing arrives for three intervals, the stream ends: calls in flight fail with `Unavailable`, and the next
-    /// call makes a new connection. A node whose host or network has vanished is thus detected without HTTP/2 pings,
-    /// which some servers penalise. Servers that do not know the request, such as those in Go, are not watched. For
-    /// those, and for
-    /// [`Transport::Grpc`], see [`keep_alive`](Self::keep_alive).
+    /// After three silent intervals, the stream's calls fail with `Unavailable`, and the next call
+    /// reconnects. This detects a vanished host without HTTP/2 pings, which some servers penalize.
+    /// It has no effect on Go servers or with [`Transport::Grpc`]; use
+    /// [`keep_alive`](Self::keep_alive) there.
     pub fn stream_keep_alive(mut self, interval: impl Into<Option<Duration>>) -> Self {
         let (shortest, longest) = (Duration::from_secs(1), Duration::from_secs(60 * 60));
         let interval = interval.into();
@@ -449,13 +461,14 @@ impl ManagerBuilder {
         self
     }
 
-    /// Connects by TLS, over TCP or over the connections of the [`connector`](Self::connector). Without this call,
-    /// connections are not encrypted. Needs one of the crate's features `tls-ring` and `tls-aws-lc`.
+    /// Enables TLS, over TCP or the custom [`connector`](Self::connector). Connections are
+    /// unencrypted by default. Requires the `tls-ring` or `tls-aws-lc` feature.
     ///
-    /// A node has to present a certificate for the host in its address as it was given, or for the credentials'
-    /// [`server_name`](crate::CredentialsBuilder::server_name), which an authority in the credentials has signed. If the
-    /// credentials have a certificate of their own, the manager presents it to the node. [`RotatingCredentials`] can be
-    /// replaced while the manager uses them.
+    /// Each node must present a certificate signed by a CA in `credentials`. It must be valid for
+    /// the host in the node's address, or for the credentials'
+    /// [`server_name`](crate::CredentialsBuilder::server_name). If the credentials include a
+    /// certificate, the manager presents it as its client certificate. [`RotatingCredentials`] can
+    /// be replaced at run time.
     ///
     /// If TLS fails, calls on the node fail with `Unavailable` and a [`TlsError`](crate::errors::TlsError), and so does
     /// [`connect`](Self::connect).
@@ -482,19 +495,19 @@ impl ManagerBuilder {
         self
     }
 
-    /// Sends `user_agent`, such as `name/1`, in front of the default `user-agent`. The default names this crate, or
-    /// tonic for calls on the node's [channel](crate::Node::channel). `user_agent` must consist of visible ASCII
-    /// characters and spaces; otherwise the manager is not created.
+    /// Prepends `user_agent`, such as `name/1`, to the default `user-agent` header. The default
+    /// names this crate, or tonic on a node's [channel](crate::Node::channel). Creating the manager
+    /// fails unless the value consists of visible ASCII characters and spaces.
     pub fn user_agent(mut self, user_agent: impl Into<String>) -> Self {
         self.connection.user_agent = Some(user_agent.into());
         self
     }
 
-    /// Lets `adjust` change each node's endpoint, after everything else is set, for options of tonic that this builder
-    /// does not have.
+    /// Customizes each node's tonic endpoint, for options that this builder lacks. `adjust` runs
+    /// after all other options are applied.
     ///
-    /// The [`connector`](Self::connector) still makes the connections, so options of TCP and TLS have no effect. Neither
-    /// has an executor.
+    /// The endpoint's TCP, TLS and executor settings have no effect, because the manager's
+    /// [`connector`](Self::connector) makes the connections.
     ///
     /// ```
     /// # use gorums_runtime::Manager;
@@ -510,7 +523,7 @@ impl ManagerBuilder {
     }
 }
 
-/// The messages on the connections. These options apply to all calls except those of a tonic client on a
+/// Message options. They do not apply to tonic clients on a node's
 /// [`channel`](crate::Node::channel).
 impl ManagerBuilder {
     /// The default of [`max_message_size`](Self::max_message_size): 4 MiB, as everywhere in gRPC.
@@ -523,34 +536,36 @@ impl ManagerBuilder {
         self
     }
 
-    /// Limits the headers of a request to `bytes`: its metadata, with 32 bytes more for each entry, and a few headers of
-    /// gRPC. That is how HTTP/2 counts them, and most servers accept 16 KiB, the default here. Raise it only if the nodes
-    /// accept more: a server that gets too many may end the connection, and all other calls on it.
+    /// Limits the size of request headers, counted as in HTTP/2: names and values, plus 32 bytes
+    /// per entry. This includes metadata and gRPC's own headers. The default is 16 KiB, which most
+    /// servers accept. Raise it only if the nodes accept more, because oversized headers can make a
+    /// server close the whole connection.
     ///
-    /// A call with more fails with `ResourceExhausted` and is not sent, also one of a tonic client on a channel. On a node
-    /// stream this limits the metadata of the [manager](Self::metadata) only; that of a call may have 256 entries and 64 KiB.
+    /// A larger request fails with `ResourceExhausted` without being sent, even on a node's
+    /// channel. On node streams, the limit applies only to the [manager's
+    /// metadata](Self::metadata); a call's own metadata may have 256 entries and 64 KiB.
     pub fn max_header_size(mut self, bytes: usize) -> Self {
         self.messages.max_header_size = bytes;
         self
     }
 
-    /// Puts `interceptor` around all calls, inside of those that were added before; see [`ClientInterceptor`].
+    /// Adds a [`ClientInterceptor`] to all calls. It runs inside previously added interceptors.
     pub fn intercept(mut self, interceptor: impl ClientInterceptor) -> Self {
         self.messages.interceptors.push(interceptor);
         self
     }
 
-    /// Measures the calls and the nodes of this manager; see [`metrics`](crate::metrics). Needs the crate's feature
-    /// `metrics`.
+    /// Records [`metrics`](crate::metrics) for this manager's calls and nodes. Requires the
+    /// `metrics` feature.
     #[cfg(feature = "metrics")]
     pub fn metrics(mut self, metrics: &crate::observe::metrics::Metrics) -> Self {
         self.messages.meter = crate::observe::metrics::ClientMeter::new(metrics);
         self
     }
 
-    /// Limits the size of a request that is sent and of a reply that is accepted, in bytes without metadata and before
-    /// compression, on both transports. The default is [`DEFAULT_MAX_MESSAGE_SIZE`](Self::DEFAULT_MAX_MESSAGE_SIZE); gRPC has
-    /// no messages of more than 4 GiB.
+    /// Limits the size of requests and replies on both transports, before compression and excluding
+    /// metadata. The default is [`DEFAULT_MAX_MESSAGE_SIZE`](Self::DEFAULT_MAX_MESSAGE_SIZE), and
+    /// gRPC's maximum is 4 GiB.
     ///
     /// A larger request is not sent, and a larger reply is dropped: the call fails on that node with `OutOfRange`. The
     /// servers have [a limit of their own](crate::Server::max_message_size), so raise both.
@@ -559,27 +574,29 @@ impl ManagerBuilder {
         self
     }
 
-    /// Limits the replies of one node, and their bytes as received, that one call with streams of replies holds: those
-    /// that it has not read, and those that its quorum function has seen and not taken. The default is 16,384 replies
-    /// and 64 MiB. One reply of any size is accepted if there is no other.
+    /// Limits the streamed replies that a call buffers per node, by count and encoded size. This
+    /// covers unread replies, and replies that the quorum function has seen but not taken. The
+    /// default is 16,384 replies and 64 MiB. A single reply of any size is always accepted.
     ///
-    /// If a node sends more, the call fails on it with `ResourceExhausted`; its replies so far still count. Each node
-    /// has a limit of its own.
+    /// If a node exceeds the limit, the call fails at that node with `ResourceExhausted`. Its
+    /// earlier replies still count.
     pub fn reply_limit(mut self, replies: usize, bytes: usize) -> Self {
         self.messages.reply_limit = ReplyLimit { replies, bytes };
         self
     }
 
-    /// Compresses requests, once per call, if that makes them smaller. By default they are not compressed. Nodes that
-    /// do not accept the encoding answer `Unimplemented`. Needs the crate's feature `gzip` or `zstd`.
+    /// Compresses requests over plain gRPC, once per call, if that makes them smaller. Node streams
+    /// ignore this option. A node that does not accept the encoding answers `Unimplemented`.
+    /// Requires the `gzip` or `zstd` feature.
     #[cfg(any(feature = "gzip", feature = "zstd"))]
     pub fn send_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
         self.messages.send_compressed = Some(encoding);
         self
     }
 
-    /// Lets the nodes compress their replies with `encoding`. Repeated calls add encodings; earlier ones are preferred.
-    /// By default, nodes must not compress replies. Needs the crate's feature `gzip` or `zstd`.
+    /// Accepts replies compressed with `encoding` over plain gRPC. Node streams ignore this option.
+    /// Call it again to add more encodings, in order of preference. Requires the `gzip` or `zstd`
+    /// feature.
     #[cfg(any(feature = "gzip", feature = "zstd"))]
     pub fn accept_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
         self.messages.accept_compressed.push(encoding);

@@ -1,4 +1,4 @@
-//! Why a manager could not be made or changed.
+//! The error type of managers.
 
 use std::io;
 
@@ -10,7 +10,7 @@ use crate::rpc::NodeSpec;
 use crate::rpc::status::root_cause;
 use crate::util::debug_is_text;
 
-/// Why a manager could not be made or changed.
+/// An error from creating a manager or changing its nodes.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum ManagerError {
@@ -21,16 +21,16 @@ pub enum ManagerError {
     InvalidAddress {
         /// The address as it was given.
         address: String,
-        /// What is wrong with it.
+        /// The parse or resolution error.
         source: io::Error,
     },
     /// A node was given the id 0.
-    #[error("{node}: the node id 0 is reserved; choose one from 1 on")]
+    #[error("{node}: the node id 0 is reserved; use an id of 1 or higher")]
     ReservedId {
         /// The node.
         node: NodeSpec,
     },
-    /// Two nodes have one id.
+    /// Two nodes have the same id.
     #[error("{first} and {second} have the same id; choose different ids")]
     DuplicateId {
         /// The node that was given first.
@@ -38,7 +38,7 @@ pub enum ManagerError {
         /// The node that was given later.
         second: NodeSpec,
     },
-    /// Two nodes have one address.
+    /// Two nodes have the same address.
     #[error("{first} and {second} have the same address; give each address once")]
     DuplicateAddress {
         /// The node that was given first.
@@ -48,34 +48,34 @@ pub enum ManagerError {
     },
     /// The builder's options are not valid for a node.
     #[error(
-        "{node}: cannot be connected to as asked: {}; correct the user agent",
+        "{node}: invalid connection options: {}; correct the user agent",
         root_cause(source)
     )]
     InvalidOptions {
         /// The node.
         node: NodeSpec,
-        /// What is wrong.
+        /// The error reported by tonic.
         source: tonic::transport::Error,
     },
     /// The credentials cannot be used to connect to nodes.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     #[error(transparent)]
     Credentials(#[from] CredentialsError),
-    /// A node was to be removed that the manager does not have.
+    /// The manager has no node with the given id.
     #[error(transparent)]
     UnknownNode(#[from] UnknownNode),
-    /// A node was to be added to a manager that is closed.
+    /// A node cannot be added because the manager is closed.
     #[error("cannot add {node}: the manager is closed")]
     Closed {
         /// The node.
         node: NodeSpec,
     },
-    /// Nodes could not be connected to.
+    /// Connecting to one or more nodes failed.
     #[error("cannot connect to {} of {nodes} nodes: {}", failed.len(), Listed(failed))]
     Connect {
-        /// How many nodes there are.
+        /// The total number of nodes.
         nodes: usize,
-        /// The nodes that could not be connected to, and why.
+        /// The error of each node that failed.
         failed: Vec<NodeError>,
     },
 }

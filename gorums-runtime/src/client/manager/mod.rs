@@ -1,4 +1,4 @@
-//! The pool of nodes, and the options with which they are connected.
+//! The manager: a pool of nodes and their connections.
 
 mod builder;
 mod error;
@@ -19,12 +19,13 @@ use crate::rpc::NodeId;
 
 /// A pool of nodes and their connections, from which configurations are made.
 ///
-/// A cheap handle: clones are the same pool. Configurations keep their nodes connected, so a manager may be
-/// dropped before them. Nodes can be added and removed while calls are in flight.
+/// Clones are cheap and share the pool. Configurations keep their nodes connected, so they can
+/// outlive the manager. Nodes can be added and removed while calls are in flight.
 ///
-/// Managers, configurations, nodes and calls are handles to a node. When the last one is dropped, calls still in flight
-/// there have two seconds to end; then the connection is closed, whether the node answers or not. If the tokio runtime
-/// ends on which the manager was created, the manager is closed, and calls that are awaited on other runtimes fail.
+/// When the last manager, configuration, node or call that refers to a node is dropped, its
+/// remaining requests get two seconds to finish before the connection closes. The manager also
+/// closes when the tokio runtime that created it shuts down; calls awaited on other runtimes then
+/// fail.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), gorums_runtime::errors::ManagerError> {
@@ -44,24 +45,24 @@ pub struct Manager {
 impl Manager {
     /// Connects to the nodes at `addresses` (`host:port`). Their ids are derived from their addresses.
     ///
-    /// The same as [`Manager::builder`], [`addresses`](ManagerBuilder::addresses) and
+    /// This is shorthand for [`Manager::builder`], [`addresses`](ManagerBuilder::addresses) and
     /// [`connect`](ManagerBuilder::connect).
     ///
     /// # Errors
     ///
-    /// When an address is not valid or given twice, or when a node cannot be connected to within
+    /// Fails if an address is invalid or duplicated, or if a node does not connect within
     /// [`ManagerBuilder::DEFAULT_CONNECT_TIMEOUT`].
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     pub async fn connect<A: Into<String>>(
         addresses: impl IntoIterator<Item = A>,
     ) -> Result<Self, ManagerError> {
         Self::builder().addresses(addresses).connect().await
     }
 
-    /// Returns a builder, which has all options.
+    /// Returns a builder for a manager with custom options.
     pub fn builder() -> ManagerBuilder {
         ManagerBuilder::new()
     }
@@ -79,17 +80,17 @@ impl Manager {
     ///
     /// # Errors
     ///
-    /// As those of [`add_node`](Self::add_node).
+    /// See [`add_node`](Self::add_node).
     pub async fn add_address(&self, address: &str) -> Result<Node, ManagerError> {
         let id = self.dialer.id_of(address, false).await?;
         self.add_node(id, address)
     }
 
-    /// Adds a node at `address` (`host:port`) with an id of your choice, above 0. It is connected to when it is first
-    /// called, with the settings that the manager was made with.
+    /// Adds a node at `address` (`host:port`) with a nonzero `id`. It uses the manager's options,
+    /// and connects on its first call.
     ///
-    /// Existing configurations are values and do not change; [`configuration`](Self::configuration) has the node from
-    /// now on.
+    /// Existing configurations do not change. Call [`configuration`](Self::configuration) to get
+    /// one that includes the node.
     ///
     /// ```no_run
     /// # async fn example(manager: gorums_runtime::Manager) -> Result<(), gorums_runtime::errors::ManagerError> {
@@ -106,12 +107,12 @@ impl Manager {
     ///
     /// # Errors
     ///
-    /// When the address is not valid, the id is 0, a node of the manager has the id or the address already, or the
+    /// Fails if the address is invalid, the id is 0, the id or address is already in use, or the
     /// manager is closed.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     pub fn add_node(&self, id: NodeId, address: &str) -> Result<Node, ManagerError> {
         let destination = self.dialer.destination(id, address)?;
         let node = self.dialer.connect_lazy(destination);
@@ -119,12 +120,12 @@ impl Manager {
         Ok(node)
     }
 
-    /// Makes these the nodes of the manager, each with its id and address (`host:port`), in this order: adds those that
-    /// it does not have, moves those that are at another address, and removes all others, in one step. So
-    /// [`configuration`](Self::configuration) never has a part of the change.
+    /// Replaces the manager's nodes with `nodes`, in the given order. New ids are added, known ids
+    /// are moved if their address differs, and all other nodes are removed. The change is atomic:
+    /// [`configuration`](Self::configuration) never returns a partial result.
     ///
-    /// The rules of [`add_node`](Self::add_node), [`set_address`](Self::set_address) and
-    /// [`remove_node`](Self::remove_node) hold for each of them. Nodes that stay where they are keep their connections.
+    /// Each change behaves like [`add_node`](Self::add_node), [`set_address`](Self::set_address) or
+    /// [`remove_node`](Self::remove_node). Unchanged nodes keep their connections.
     ///
     /// ```no_run
     /// # fn example(manager: gorums_runtime::Manager) -> Result<(), gorums_runtime::errors::ManagerError> {
@@ -138,12 +139,12 @@ impl Manager {
     ///
     /// # Errors
     ///
-    /// When an address is not valid, an id is 0, two nodes have the same id or address, or the manager is closed.
-    /// Nothing changes then.
+    /// Fails, without changing anything, if an address is invalid, an id is 0, two nodes share an
+    /// id or address, or the manager is closed.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     pub fn set_nodes<A: AsRef<str>>(
         &self,
         nodes: impl IntoIterator<Item = (NodeId, A)>,
@@ -151,12 +152,12 @@ impl Manager {
         self.change_to(nodes).map(drop)
     }
 
-    /// Checks that [`set_nodes`](Self::set_nodes) accepts these nodes. A protocol by which processes agree on the nodes
-    /// calls this before they do, because they could not undo it.
+    /// Checks that [`set_nodes`](Self::set_nodes) would accept `nodes`. Use it to validate a
+    /// membership change before a consensus protocol commits it.
     ///
     /// # Errors
     ///
-    /// When an address is not valid, an id is 0, or two nodes have the same id or address.
+    /// Fails if an address is invalid, an id is 0, or two nodes share an id or address.
     pub fn check_nodes<A: AsRef<str>>(
         nodes: impl IntoIterator<Item = (NodeId, A)>,
     ) -> Result<(), ManagerError> {
@@ -166,7 +167,7 @@ impl Manager {
         check_distinct(&addresses)
     }
 
-    /// The same as [`set_nodes`](Self::set_nodes). Returns what has changed.
+    /// Like [`set_nodes`](Self::set_nodes), but returns the changes.
     pub(crate) fn change_to<A: AsRef<str>>(
         &self,
         nodes: impl IntoIterator<Item = (NodeId, A)>,
@@ -177,10 +178,10 @@ impl Manager {
         self.pool.change_to(destinations, &self.dialer)
     }
 
-    /// Moves a node to another `address` (`host:port`), where it is connected from now on. Its id stays, and so do the
-    /// configurations that have it, and what has been measured of it.
+    /// Moves a node to a new `address` (`host:port`). It keeps its id and statistics, and stays in
+    /// its configurations.
     ///
-    /// Calls that have been sent to where it was fail on it with `Unavailable`.
+    /// Requests in flight to the old address fail with `Unavailable`.
     ///
     /// ```no_run
     /// # fn example(manager: gorums_runtime::Manager) -> Result<(), gorums_runtime::errors::ManagerError> {
@@ -193,61 +194,60 @@ impl Manager {
     ///
     /// # Errors
     ///
-    /// When the manager does not have the node, the address is not valid, or another node has it.
+    /// Fails if the id is unknown, or if the address is invalid or used by another node.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     pub fn set_address(&self, id: NodeId, address: &str) -> Result<(), ManagerError> {
         let node = self.node(id)?;
         let moved = self.dialer.destination_of(&node, address)?;
         self.pool.set_address(&node, moved)
     }
 
-    /// Makes a node be at this `address` (`host:port`): it is added, moved, or left as it is.
+    /// Ensures that node `id` is at `address` (`host:port`), adding or moving it if necessary.
     ///
     /// # Errors
     ///
-    /// Those of [`add_node`](Self::add_node), except that the manager may have the node.
+    /// Fails like [`add_node`](Self::add_node), except that the id may already exist.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     pub fn ensure_node(&self, id: impl Into<NodeId>, address: &str) -> Result<Node, ManagerError> {
         let destination = self.dialer.destination(id.into(), address)?;
         self.pool.ensure(destination, &self.dialer)
     }
 
-    /// Removes a node, and closes its connection. Calls in flight on the node, and later ones, fail on it with
+    /// Removes a node and closes its connections. Pending and future requests to it fail with
     /// `Unavailable`.
     ///
-    /// Configurations that have the node keep it, and calls fail on it. Its id and its address can be added again, as
-    /// another node.
+    /// Existing configurations still contain the removed node. Its id and address can be reused for
+    /// a new node.
     ///
     /// # Errors
     ///
-    /// If the manager does not have the node.
+    /// Fails if the id is unknown.
     pub fn remove_node(&self, id: NodeId) -> Result<(), ManagerError> {
         self.pool.remove(id)
     }
 
-    /// The configuration of all nodes that the manager has now, in the order in which they were given.
+    /// Returns a configuration of all current nodes, in the order they were added.
     pub fn configuration(&self) -> Configuration {
         self.pool.current()
     }
 
-    /// The nodes that the manager has at the time of each call, for services that follow those that are added and
-    /// removed; see [`Membership`].
+    /// Returns a [`Membership`] that always reflects the manager's current nodes.
     pub fn membership(&self) -> Membership {
         let pool = self.pool.clone();
         Membership::following(move || pool.current())
     }
 
-    /// The configuration of the nodes with these ids. Repeated ids count once.
+    /// Returns a configuration of the nodes with the given ids. Duplicates are ignored.
     ///
     /// # Errors
     ///
-    /// When `ids` is empty, or names a node that the manager does not have.
+    /// Fails if `ids` is empty or contains an unknown id.
     pub fn configuration_of(
         &self,
         ids: impl IntoIterator<Item = NodeId>,
@@ -260,33 +260,33 @@ impl Manager {
         Configuration::new(nodes, self.dialer.tasks.clone())
     }
 
-    /// The node with this id.
+    /// Returns the node with the given id.
     ///
     /// # Errors
     ///
-    /// [`UnknownNode`] when the manager does not have it.
+    /// Fails if the id is unknown.
     pub fn node(&self, id: NodeId) -> Result<Node, UnknownNode> {
         self.configuration().node(id)
     }
 
-    /// The nodes that the manager has now, in the order in which they were given.
+    /// Returns the current nodes, in the order they were added.
     pub fn nodes(&self) -> impl DoubleEndedIterator<Item = Node> + ExactSizeIterator {
         let nodes: Vec<Node> = self.configuration().nodes().cloned().collect();
         nodes.into_iter()
     }
 
-    /// The errors of all nodes from now on, including nodes that are added later; see [`NodeErrors`].
+    /// Subscribes to the errors of all nodes, including nodes added later; see [`NodeErrors`].
     pub fn node_errors(&self) -> NodeErrors {
         self.dialer.shared.reports.listen(&self.dialer.tasks)
     }
 
-    /// Which nodes are connected now; see [`Connectivity`].
+    /// Returns the connection state of the nodes; see [`Connectivity`].
     pub fn connectivity(&self) -> Connectivity {
         let closed = self.dialer.tasks.closed().clone();
         Connectivity::new(&self.dialer.shared.connections, closed)
     }
 
-    /// How many calls wait for replies on node streams. Calls that have ended do not count.
+    /// Returns the number of calls waiting for replies on node streams. Stragglers do not count.
     pub fn calls_in_flight(&self) -> usize {
         let mut waiting = HashSet::new();
         for node in self.nodes() {
@@ -295,8 +295,8 @@ impl Manager {
         waiting.len()
     }
 
-    /// How many messages that no call waited for have arrived on node streams: late replies to calls that have ended,
-    /// and messages that should not have been sent at all.
+    /// Returns the number of messages received on node streams that no call was waiting for: late
+    /// replies and unexpected messages.
     pub fn ignored_replies(&self) -> u64 {
         let late = self.nodes().map(|node| node.stream().late_answers());
         self.dialer.shared.numbers.ignored() + late.sum::<u64>()

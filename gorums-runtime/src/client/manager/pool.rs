@@ -16,19 +16,19 @@ use crate::rpc::status::never_sent;
 use crate::rpc::{Address, NodeAddress, NodeId, NodeSpec};
 use crate::util::{RuntimeWatch, RwLock, Tasks};
 
-/// The nodes that a manager has at a time: no two with one id or one address. Clones are the same pool.
+/// A manager's current nodes, with unique ids and addresses. Clones share the pool.
 #[derive(Clone, Debug)]
 pub(super) struct Pool(Arc<RwLock<Configuration>>);
 
-/// What has changed about the nodes.
+/// The effect of replacing a pool's nodes.
 #[derive(Debug)]
 pub(crate) struct NodeChanges {
     pub(crate) removed: Vec<NodeId>,
-    /// Those that were added or moved.
+    /// The added and moved nodes.
     pub(crate) changed: Vec<Node>,
 }
 
-/// A node of the next set.
+/// A pending change to one node.
 enum Planned {
     Kept(Node),
     Moved(Node, Box<Destination>),
@@ -36,7 +36,7 @@ enum Planned {
 }
 
 impl Planned {
-    /// What makes `nodes` have a node at the destination.
+    /// Plans the change that puts a node at `destination`.
     fn new(
         nodes: &Configuration,
         destination: Destination,
@@ -53,7 +53,7 @@ impl Planned {
     }
 
     /// Returns the node, and whether it was added or moved.
-    fn carry_out(self) -> (Node, bool) {
+    fn apply(self) -> (Node, bool) {
         match self {
             Self::Kept(node) => (node, false),
             Self::Moved(node, moved) => {
@@ -83,7 +83,7 @@ impl Pool {
         Self(Arc::new(RwLock::new(nodes)))
     }
 
-    /// The nodes, in the order in which they were added.
+    /// Returns the nodes in the order they were added.
     pub(super) fn current(&self) -> Configuration {
         let nodes = self.0.read();
         nodes.clone()
@@ -98,7 +98,7 @@ impl Pool {
         Ok(())
     }
 
-    /// Moves a node to another address, which no other node may have.
+    /// Moves a node. Fails if another node has the new address.
     pub(super) fn set_address(&self, node: &Node, to: Destination) -> Result<(), ManagerError> {
         let nodes = self.0.write();
         let others = nodes.nodes().filter(|other| other.id() != node.id());
@@ -107,7 +107,7 @@ impl Pool {
         Ok(())
     }
 
-    /// Makes a node be at the destination, which no other node may have.
+    /// Adds or moves a node as needed. Fails if another node has the address.
     pub(super) fn ensure(
         &self,
         destination: Destination,
@@ -117,13 +117,13 @@ impl Pool {
         let id = destination.address.id;
         let others = nodes.nodes().filter(|other| other.id() != id);
         check_addition(others, &destination.address)?;
-        let (node, _) = Planned::new(&nodes, destination, dialer)?.carry_out();
-        // Changes nothing if they have it.
+        let (node, _) = Planned::new(&nodes, destination, dialer)?.apply();
+        // This is a no-op if the node was already in the pool.
         *nodes = nodes.with([node.clone()]);
         Ok(node)
     }
 
-    /// Makes the destinations the nodes, in this order.
+    /// Replaces the nodes with `destinations`, in that order.
     pub(super) fn change_to(
         &self,
         destinations: Vec<Destination>,
@@ -137,7 +137,7 @@ impl Pool {
         let planned: Vec<_> = planned.collect::<Result<_, ManagerError>>()?;
         let mut changed = Vec::new();
         let all = planned.into_iter().map(|planned| {
-            let (node, has_changed) = planned.carry_out();
+            let (node, has_changed) = planned.apply();
             changed.extend(has_changed.then(|| node.clone()));
             node
         });
@@ -151,7 +151,7 @@ impl Pool {
         })
     }
 
-    /// Takes a node out and closes its connection.
+    /// Removes a node and closes its connections.
     pub(super) fn remove(&self, id: NodeId) -> Result<(), ManagerError> {
         let mut nodes = self.0.write();
         let node = nodes.node(id)?;
@@ -162,11 +162,11 @@ impl Pool {
     }
 }
 
-/// Makes the nodes of one manager, all with its settings.
+/// Creates nodes with one manager's settings.
 #[derive(Clone, Debug)]
 pub(super) struct Dialer {
     connection: ConnectionOptions,
-    /// The node that is this process itself, and how it is connected to.
+    /// This process's own node id, and its in-process connection options.
     itself: Option<(NodeId, ConnectionOptions)>,
     pub(super) shared: Shared,
     /// The background work of all nodes.
@@ -174,7 +174,7 @@ pub(super) struct Dialer {
     runtime_watch: RuntimeWatch,
 }
 
-/// Where a node is to be.
+/// A validated address and endpoint for a new or moving node.
 pub(super) struct Destination {
     pub(super) address: NodeAddress,
     endpoint: Endpoint,
@@ -183,7 +183,7 @@ pub(super) struct Destination {
 }
 
 impl Destination {
-    /// Moves `node` there: whatever uses the node is connected to it there from now on.
+    /// Moves `node` to this destination, for all its handles.
     fn take(self, node: &Node) {
         let link = self.endpoint.connect_lazy();
         node.move_to(self.address, &link);
@@ -213,15 +213,16 @@ impl Dialer {
         address: &str,
     ) -> Result<Destination, ManagerError> {
         let destination = self.destination_with(id, address, self.tasks.child())?;
-        match self.tasks.is_closed() {
-            false => Ok(destination),
-            true => Err(ManagerError::Closed {
+        if self.tasks.is_closed() {
+            Err(ManagerError::Closed {
                 node: destination.address.spec(),
-            }),
+            })
+        } else {
+            Ok(destination)
         }
     }
 
-    /// Parses another `address` of `node`.
+    /// Parses a new `address` for an existing `node`.
     pub(super) fn destination_of(
         &self,
         node: &Node,
@@ -254,8 +255,8 @@ impl Dialer {
         }
     }
 
-    /// The id that is derived from an address: from its IP address, for which a name is resolved, or from the path of a
-    /// socket. A name that cannot be resolved is an error, unless the node `may_be_down`: then the id follows from the name.
+    /// Derives a node id from the resolved IP address or the Unix socket path. If resolution fails
+    /// and the node `may_be_down`, the id is derived from the name instead.
     pub(super) async fn id_of(
         &self,
         address: &str,
@@ -271,7 +272,9 @@ impl Dialer {
             Ok(socket) => return Ok(NodeId::from_address(socket)),
             Err(source) => source,
         };
-        let why = format!("{source}; give the node an id, which else follows from its IP address");
+        let why = format!(
+            "{source}; give the node an id, since the default id is derived from its IP address"
+        );
         if may_be_down {
             telemetry::unresolved(address, &why);
             return Ok(NodeId::from_text(&address.to_ascii_lowercase()));
@@ -282,7 +285,7 @@ impl Dialer {
         })
     }
 
-    /// The node, once it is connected to.
+    /// Connects to `destination` and returns its node.
     pub(super) async fn connect(&self, destination: Destination) -> Result<Node, NodeError> {
         match destination.endpoint.connect(self.shared.transport).await {
             Ok(link) => Ok(self.node(destination, link)),
@@ -293,7 +296,7 @@ impl Dialer {
         }
     }
 
-    /// The node, which is connected to when it is first called.
+    /// Returns a node that connects on its first call.
     pub(super) fn connect_lazy(&self, destination: Destination) -> Node {
         let link = destination.endpoint.connect_lazy();
         self.node(destination, link)
@@ -310,7 +313,7 @@ impl Dialer {
         )
     }
 
-    /// The IP address from which the id of the node at `address` is derived: the first IPv4 one, or else the first.
+    /// Resolves `address` for deriving a node id, preferring the first IPv4 result.
     async fn look_up(&self, address: &Address) -> io::Result<SocketAddr> {
         let resolving = self.connection.resolver.resolve(address);
         let resolved = tokio::time::timeout(self.connection.connect_timeout, resolving).await??;
@@ -319,7 +322,7 @@ impl Dialer {
     }
 }
 
-/// The address of a node with an id.
+/// Validates a node's id and parses its address.
 pub(super) fn node_address(id: NodeId, address: &str) -> Result<NodeAddress, ManagerError> {
     let address = NodeAddress {
         id,
@@ -334,7 +337,7 @@ pub(super) fn node_address(id: NodeId, address: &str) -> Result<NodeAddress, Man
     }
 }
 
-/// Checks that no two nodes have one id or one address.
+/// Checks that ids and addresses are unique.
 pub(super) fn check_distinct<'a>(
     addresses: impl IntoIterator<Item = &'a NodeAddress>,
 ) -> Result<(), ManagerError> {

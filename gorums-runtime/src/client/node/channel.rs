@@ -20,13 +20,13 @@ use crate::rpc::status::{check_headers, normalise};
 use crate::rpc::{Deadline, introduce_like};
 use crate::util::debug_fields;
 
-/// The gRPC channel to a node, for use with any tonic client: `StorageClient::new(node.channel())`. [`Node::channel`]
-/// creates it. A cheap handle: clones share the connection.
+/// A gRPC channel to a node, for use with any tonic client: `StorageClient::new(node.channel())`.
+/// Created by [`Node::channel`]. Clones are cheap and share the connection.
 ///
-/// It wraps tonic's own [`Channel`] and protects it from a faulty node. Headers or trailers that would make tonic panic
-/// are corrected. A call whose connection or stream breaks fails with `Unavailable`, whatever the transport's own
-/// error. A member of a system calls as that member, and a reply of another node than the expected one is an error, as
-/// with all other calls.
+/// It wraps tonic's [`Channel`] and protects it from faulty nodes. Headers and trailers that would
+/// make tonic panic are sanitized, and a broken connection or stream is always reported as
+/// `Unavailable`. As with other calls, a member of a system sends its identity, and a response from
+/// the wrong node is an error.
 ///
 /// The channel, and each call in flight on it, keep the node connected.
 #[derive(Clone)]
@@ -54,14 +54,14 @@ impl Service<http::Request<Body>> for NodeChannel {
     fn call(&mut self, mut request: http::Request<Body>) -> Self::Future {
         let node = self.node.clone();
         introduce_like(&node.message_options().metadata, request.headers_mut());
-        let most = node.message_options().max_header_size;
-        if let Err(status) = check_headers(request.uri().path(), request.headers(), most) {
+        let max_bytes = node.message_options().max_header_size;
+        if let Err(status) = check_headers(request.uri().path(), request.headers(), max_bytes) {
             return ready(Err(status)).boxed();
         }
-        // hyper goes on to send the requests of a call whose replies nobody reads any more.
-        let (request, reader) = withdrawable(request);
+        // hyper 1 keeps sending a request body after its response has been dropped.
+        let (request, reader) = cancellable(request);
         let channel = self.channel.clone();
-        // The clone has to be ready in place of the original.
+        // Use the channel that was polled ready, and leave the clone behind.
         let channel = std::mem::replace(&mut self.channel, channel);
         async move {
             let response = send(channel, request).await;
@@ -73,27 +73,27 @@ impl Service<http::Request<Body>> for NodeChannel {
     }
 }
 
-/// The status of a call whose transport failed.
+/// Maps a transport failure to the error of the call.
 fn lost(node: &Node, status: Status) -> Status {
     node.info().explain(normalise(status, Deadline::none()))
 }
 
 debug_fields!(NodeChannel, |it| (it.node));
 
-/// The same request, which is cancelled when the guard is dropped.
-fn withdrawable(request: http::Request<Body>) -> (http::Request<Body>, DropGuard) {
+/// Wraps `request` so that dropping the guard cancels it.
+fn cancellable(request: http::Request<Body>) -> (http::Request<Body>, DropGuard) {
     let gone = CancellationToken::new();
-    let withdrawn = Box::pin(gone.clone().cancelled_owned());
-    let request = request.map(|body| Body::new(Withdrawable { body, withdrawn }));
+    let cancelled = Box::pin(gone.clone().cancelled_owned());
+    let request = request.map(|body| Body::new(CancellableBody { body, cancelled }));
     (request, gone.drop_guard())
 }
 
-struct Withdrawable {
+struct CancellableBody {
     body: Body,
-    withdrawn: Pin<Box<WaitForCancellationFutureOwned>>,
+    cancelled: Pin<Box<WaitForCancellationFutureOwned>>,
 }
 
-impl http_body::Body for Withdrawable {
+impl http_body::Body for CancellableBody {
     type Data = Bytes;
     type Error = Box<dyn std::error::Error + Send + Sync>;
 
@@ -101,7 +101,7 @@ impl http_body::Body for Withdrawable {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        if self.withdrawn.as_mut().poll(cx).is_ready() {
+        if self.cancelled.as_mut().poll(cx).is_ready() {
             return Poll::Ready(Some(Err(h2::Error::from(Reason::CANCEL).into())));
         }
         let frame = Pin::new(&mut self.body).poll_frame(cx);

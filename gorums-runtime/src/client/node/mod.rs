@@ -34,20 +34,20 @@ use crate::rpc::{Address, NodeAddress, NodeId, Transport};
 use crate::util::{Keep, RuntimeWatch, Tasks, debug_fields};
 use crate::wire::Capacity;
 
-/// A replica in a manager's pool. A cheap handle: clones share one connection.
+/// A handle to one replica in a manager's pool. Clones are cheap and share the connection.
 ///
 /// The connection is kept open. A request whose connection breaks fails with `Unavailable`; the runtime never sends it
 /// again. The next request makes a new connection. After the node is [removed](crate::Manager::remove_node), calls on
 /// it fail.
 ///
-/// The node stays connected while there is a handle to it: the node itself, a manager or configuration that has it, its
-/// [channel](Self::channel), or a call that waits for it. When the last one is dropped, stragglers and detached multicasts
-/// have two seconds to end.
+/// The node stays connected while a handle to it exists: a `Node`, a manager or configuration that
+/// contains it, its [channel](Self::channel), or a pending call. After the last handle is dropped,
+/// stragglers and detached multicasts get two seconds to finish.
 #[derive(Clone)]
 pub struct Node {
     inner: Arc<NodeParts>,
-    /// `None` in the node's own background work.
-    _keep: Option<Keep>,
+    /// `None` in the node's background tasks, which must not keep it alive.
+    _guard: Option<Keep>,
 }
 
 struct NodeParts {
@@ -63,12 +63,12 @@ struct NodeParts {
 }
 
 impl Node {
-    /// The node at `address`, whose background work is `tasks`. `link` leads to it, but for its stream if there is a
-    /// `carrier`.
+    /// Creates a node whose background work runs in `tasks`. If a reverse stream is given, calls
+    /// use it instead of a dialed connection.
     pub(crate) fn new(
         address: NodeAddress,
         link: Link,
-        carrier: Option<Carrier>,
+        reverse_stream: Option<Carrier>,
         shared: &Shared,
         tasks: Tasks,
         manager: RuntimeWatch,
@@ -90,12 +90,12 @@ impl Node {
             reverse: shared.reverse.clone(),
         };
         // A server does not dial its clients, so they have no aliases.
-        let aliases = shared.aliases.as_ref().filter(|_| carrier.is_none());
+        let aliases = shared.aliases.as_ref().filter(|_| reverse_stream.is_none());
         let alias_watch = aliases.map(|aliases| aliases.watch(&info, &link));
         let stream = NodeStream::new(
             Arc::clone(&info),
             link.clone(),
-            carrier,
+            reverse_stream,
             shared.numbers.clone(),
             options,
         );
@@ -115,11 +115,11 @@ impl Node {
         shared.messages.meter.watch(&inner);
         Self {
             inner,
-            _keep: Some(Keep::new(tasks, manager)),
+            _guard: Some(Keep::new(tasks, manager)),
         }
     }
 
-    /// Notes that the manager has the node from now on, and no other with its id.
+    /// Activates the node when it enters the pool. No other node in the pool may have its id.
     pub(crate) fn join(&self) {
         let address = Arc::clone(&self.info().address().name);
         self.info().connection.add(address);
@@ -128,33 +128,33 @@ impl Node {
         }
     }
 
-    /// The node for its own background work, which ends some time after the last other handle is dropped.
+    /// Returns a handle for background tasks, which does not keep the node connected.
     pub(crate) fn unkept(&self) -> Self {
         Self {
             inner: Arc::clone(&self.inner),
-            _keep: None,
+            _guard: None,
         }
     }
 
-    /// The node's identity.
+    /// Returns the node's id.
     pub fn id(&self) -> NodeId {
         self.inner.info.id
     }
 
-    /// The node's address as it was given to the manager, such as `localhost:8080`.
+    /// Returns the address as it was given to the manager, such as `localhost:8080`.
     pub fn address(&self) -> String {
         self.inner.info.address().name.to_string()
     }
 
-    /// Moves the node to `address`, where `link` leads. Calls that have been sent to where it was fail with `Unavailable`.
+    /// Moves the node to `address`. Calls in flight to the old address fail with `Unavailable`.
     pub(crate) fn move_to(&self, address: NodeAddress, link: &Link) {
         self.info().move_to(address);
         self.inner.link.replace(link);
         self.stream().move_on();
     }
 
-    /// The IP address that the node is connected to, or was last. If the node has a name for an address, it is `None`
-    /// before the first connection. If it is at a Unix socket, it is always `None`.
+    /// Returns the socket address of the current or latest connection. Returns `None` for a Unix
+    /// socket, and for a host name before the first connection.
     pub fn socket_address(&self) -> Option<SocketAddr> {
         match self.inner.info.address().address {
             Address::Socket(socket) => Some(socket),
@@ -164,13 +164,13 @@ impl Node {
         }
     }
 
-    /// The gRPC channel to the node, for use with any tonic client. Metadata, message sizes and compression are up to
-    /// that client; the manager's settings do not apply.
+    /// Returns a gRPC channel to the node, for use with any tonic client. The manager's metadata,
+    /// message size and compression settings do not apply to it.
     ///
-    /// With [`Transport::NodeStream`] it has a connection of its own, which is made when it is
-    /// first used, so that what is large does not hold up the calls. With [`Transport::Grpc`] it shares
-    /// one with calls that have streams of messages. Other calls then use a faster connection of their own, unless the manager
-    /// has an option that needs a channel: TLS, `keep_alive` or `endpoint`.
+    /// With [`Transport::NodeStream`], the channel has its own connection, opened on first use, so
+    /// that large transfers do not delay calls. With [`Transport::Grpc`], it shares a connection
+    /// with streaming calls. Unary calls then use a second, faster connection, unless the manager
+    /// sets `keep_alive` or `endpoint`.
     pub fn channel(&self) -> NodeChannel {
         let link = &self.inner.link;
         let channel = match self.transport() {
@@ -180,42 +180,40 @@ impl Node {
         NodeChannel::new(channel, self.clone())
     }
 
-    /// How calls travel to the node.
     pub(crate) fn transport(&self) -> Transport {
         self.inner.info.transport
     }
 
-    /// The stream on which calls travel to the node, with that transport.
     pub(crate) fn stream(&self) -> &NodeStream {
         &self.inner.stream
     }
 
-    /// The connections that requests use.
     pub(crate) fn link(&self) -> Link {
         self.inner.link.clone()
     }
 
-    /// How long the node takes to answer a call with one reply: a moving average over the successful ones, in which a
-    /// new one has a weight of one fifth. Of replies that arrive together on a node stream, one may count. `None` before the
-    /// first. The time until there is a connection, and until the node stream can carry the request, does not count; see
-    /// [`opening_time`](Self::opening_time).
+    /// Returns the average latency of successful unary calls, or `None` before the first reply.
+    ///
+    /// This is an exponential moving average in which a new sample has weight 0.2. Replies that
+    /// arrive together on a node stream may count as one sample. Time spent connecting and opening
+    /// the stream is excluded; see [`opening_time`](Self::opening_time).
     pub fn latency(&self) -> Option<Duration> {
         self.inner.info.observations.latency()
     }
 
-    /// How long it took to open the latest node stream: from the call that needed it until it could carry requests,
-    /// connecting included. `None` before the first, and with [`Transport::Grpc`].
+    /// Returns how long the latest node stream took to open, including connecting. Returns `None`
+    /// before the first stream, and with [`Transport::Grpc`].
     pub fn opening_time(&self) -> Option<Duration> {
         self.inner.info.observations.opening_time()
     }
 
-    /// The latest failure of a call on the node, if any. A one-way call fails if it cannot be sent, or if its stream
-    /// ends. A success does not clear it.
+    /// Returns the latest call failure at this node. A later success does not clear it. A one-way
+    /// call fails if it cannot be sent or if its stream ends.
     pub fn last_error(&self) -> Option<LastError> {
         self.inner.info.observations.last_error()
     }
 
-    /// Records the outcome of a call with one reply that was sent at `sent`.
+    /// Records the outcome of a unary call sent at `sent`.
     pub(crate) fn observe<T>(
         &self,
         sent: Instant,
@@ -223,9 +221,9 @@ impl Node {
     ) -> Result<T, Status> {
         match outcome {
             Ok(reply) => {
-                // Streams measure it themselves.
+                // Node streams measure latency in their reader.
                 if self.transport() == Transport::Grpc {
-                    // Without a connection the request could not reach the node.
+                    // Exclude the time spent connecting.
                     let connected = self.inner.link.connected().unwrap_or(sent);
                     self.info()
                         .observations
@@ -238,47 +236,44 @@ impl Node {
         }
     }
 
-    /// Records and reports that a call that was sent at `sent` failed. Returns the error that its caller gets.
+    /// Records and reports the failure of a call sent at `sent`. Returns the error for its caller.
     pub(crate) fn fail(&self, sent: Instant, status: Status) -> NodeError {
         self.info().error(self.info().fail(sent, status))
     }
 
-    /// What the node shares with its connection and its streams.
     pub(crate) fn info(&self) -> &NodeInfo {
         &self.inner.info
     }
 
-    /// Closes the connection for good, for the `reason` given, which calls on the node fail with.
+    /// Closes the node permanently. Its calls fail with `reason`.
     pub(crate) fn remove(&self, reason: &'static str) {
         self.info().remove(reason);
     }
 
-    /// Whether the node is at this address.
     pub(crate) fn is_at(&self, address: &NodeAddress) -> bool {
         self.info().address().address == address.address
     }
 
-    /// Whether both are handles to the same node. A node that was added later with the other's id is another one.
+    /// Returns `true` if both handles refer to the same node. A node re-added with the same id is a
+    /// different node.
     pub(crate) fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.inner, &other.inner)
     }
 
-    /// How messages to and from the node are sent, as with all nodes of its manager.
     pub(crate) fn message_options(&self) -> &Arc<MessageOptions> {
         &self.info().messages
     }
 
-    /// The node's background work.
     pub(crate) fn tasks(&self) -> &Tasks {
         &self.info().tasks
     }
 
-    /// One permit for each one-way call that may be in flight.
+    /// Returns the semaphore that limits one-way calls in flight over plain gRPC.
     pub(crate) fn one_way_room(&self) -> &Arc<Semaphore> {
         &self.inner.one_way_room
     }
 
-    /// Why a one-way call that does not wait for room is dropped.
+    /// Returns the error for a detached one-way call that was dropped for lack of capacity.
     pub(crate) fn no_room_for_one_way(&self) -> Status {
         let Limits { one_way, queue, .. } = self.inner.limits;
         Status::resource_exhausted(match self.transport() {
@@ -292,12 +287,12 @@ impl Node {
         })
     }
 
-    /// The streams of the methods that take them.
+    /// Returns the plain gRPC streams of client-streaming multicasts.
     pub(crate) fn message_streams(&self) -> &MessageStreams {
         &self.inner.message_streams
     }
 
-    /// The decided calls that go on at the node, over plain gRPC.
+    /// Returns the node's plain gRPC stragglers.
     pub(crate) fn stragglers(&self) -> &StragglerTasks {
         &self.inner.stragglers
     }
@@ -321,7 +316,7 @@ impl fmt::Display for Node {
     }
 }
 
-/// What the nodes of one manager have in common.
+/// The settings and state shared by all nodes of a manager.
 #[derive(Clone, Debug)]
 pub(crate) struct Shared {
     pub(crate) limits: Limits,
@@ -335,18 +330,18 @@ pub(crate) struct Shared {
     pub(crate) transport: Transport,
     pub(crate) numbers: Numbers,
     pub(crate) backoff: Backoff,
-    /// What serves the calls that the nodes make to this client. `None` if it accepts none.
+    /// The service for reverse calls, if this client accepts them.
     pub(crate) reverse: Option<ReverseService>,
 }
 
 /// Limits on unawaited work per node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
-    /// How many decided calls may go on.
+    /// The maximum number of stragglers.
     pub(crate) stragglers: usize,
-    /// How many one-way calls may be in flight over plain gRPC.
+    /// The maximum number of one-way calls in flight over plain gRPC.
     pub(crate) one_way: usize,
-    /// How much may be enqueued on the node stream.
+    /// The capacity of the node stream's send queue.
     pub(crate) queue: Capacity,
 }
 

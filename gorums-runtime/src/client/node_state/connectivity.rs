@@ -16,15 +16,17 @@ use tonic::Status;
 use crate::rpc::NodeId;
 use crate::util::{debug_fields, debug_is_text};
 
-/// Which nodes of a manager are connected, and since when. [`Manager::connectivity`](crate::Manager::connectivity)
-/// creates it.
+/// The connection state of a manager's nodes. Created by
+/// [`Manager::connectivity`](crate::Manager::connectivity).
 ///
-/// A node is connected while its [node stream](crate::Transport::NodeStream) is open. One in Go, which answers with its first
-/// reply only, counts as connected once it has had the stream for a quarter of a second. A manager opens the stream with
-/// the first call, or at once with [`keep_connected`](crate::ManagerBuilder::keep_connected). Connectivity says nothing
-/// about membership: a configuration has all its nodes, whether they are connected or not.
+/// A node is connected while its [node stream](crate::Transport::NodeStream) is open. Go servers do
+/// not confirm a stream until their first reply, so they count as connected after 250 ms. A manager
+/// opens the stream on the first call, or immediately with
+/// [`keep_connected`](crate::ManagerBuilder::keep_connected). Connectivity does not affect
+/// membership: a configuration also contains its disconnected nodes.
 ///
-/// A cheap handle, which does not keep nodes connected. It follows nodes that are added and removed.
+/// This handle is cheap to clone, reflects added and removed nodes, and does not keep nodes
+/// connected.
 ///
 /// ```no_run
 /// # async fn example(manager: gorums_runtime::Manager) -> Result<(), Box<dyn std::error::Error>> {
@@ -41,7 +43,7 @@ pub struct Connectivity {
     closed: CancellationToken,
 }
 
-/// Whether a node is connected, since when, and why its connection failed last.
+/// The connection state of one node.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct NodeConnectivity {
@@ -51,9 +53,10 @@ pub struct NodeConnectivity {
     pub address: String,
     /// Whether the node is connected.
     pub is_connected: bool,
-    /// Since when it is connected or disconnected.
+    /// When `is_connected` last changed.
     pub since: SystemTime,
-    /// Why the latest connection, or attempt to connect, failed. A success does not clear it.
+    /// The error of the latest failed connection or connection attempt. A later success does not
+    /// clear it.
     pub last_failure: Option<Status>,
 }
 
@@ -76,26 +79,26 @@ pub enum ConnectivityEvent {
         node_id: NodeId,
         /// The node's address as it was given.
         address: String,
-        /// Why.
+        /// The cause of the disconnection.
         reason: Status,
     },
 }
 
 impl ConnectivityEvent {
-    /// The id of the node whose connection has changed.
+    /// Returns the id of the node.
     pub fn node_id(&self) -> NodeId {
         match self {
             Self::Connected { node_id, .. } | Self::Disconnected { node_id, .. } => *node_id,
         }
     }
 
-    /// Whether the node is connected now.
+    /// Returns `true` for a `Connected` event.
     pub fn is_connected(&self) -> bool {
         matches!(self, Self::Connected { .. })
     }
 }
 
-/// The manager or system was closed while a condition on its nodes was awaited.
+/// The error returned when a manager or system closes during a wait for connectivity.
 #[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the manager was closed before enough nodes were connected")]
 pub struct Closed;
@@ -138,11 +141,11 @@ impl Connectivity {
     ///
     /// # Errors
     ///
-    /// If the manager is closed first.
+    /// Fails if the manager closes first.
     ///
     /// # Cancel safety
     ///
-    /// The future may be dropped at any time; `tokio::time::timeout` sets a deadline.
+    /// This method is cancel safe. Use `tokio::time::timeout` to limit the wait.
     pub async fn wait_for(&self, nodes: usize) -> Result<(), Closed> {
         self.wait_until(|connected| connected.len() >= nodes).await
     }
@@ -151,11 +154,11 @@ impl Connectivity {
     ///
     /// # Errors
     ///
-    /// If the manager is closed first.
+    /// Fails if the manager closes first.
     ///
     /// # Cancel safety
     ///
-    /// The future may be dropped at any time; `tokio::time::timeout` sets a deadline.
+    /// This method is cancel safe. Use `tokio::time::timeout` to limit the wait.
     pub async fn wait_until(
         &self,
         mut condition: impl FnMut(&BTreeSet<NodeId>) -> bool,
@@ -181,8 +184,9 @@ impl Connectivity {
 
     /// Returns the changes as a stream, which begins with an event for each node that is connected now.
     ///
-    /// Any number of listeners have streams of their own. A listener that polls rarely misses no final state: of
-    /// several changes of one node it gets the last, preceded by the opposite one if the node was as it is now.
+    /// Each call returns an independent stream. A slow listener can miss intermediate changes, but
+    /// always sees a node's latest state. If a node reconnected in the meantime, the listener sees
+    /// `Disconnected` and then `Connected`.
     pub fn events(&self) -> ConnectivityEvents {
         let listener = Listener {
             table: self.table.clone(),
@@ -202,11 +206,12 @@ debug_fields!(Connectivity, |it| {
     connected: it.connected(),
 });
 
-/// The changes of nodes' connections, in order. Ends after the manager is closed. [`Connectivity::events`] creates it.
+/// A stream of connectivity changes that ends after the manager closes. Created by
+/// [`Connectivity::events`].
 ///
 /// # Cancel safety
 ///
-/// The stream may be polled, left and polled again.
+/// Waiting for the next event is cancel safe.
 #[must_use = "a stream does nothing unless it is polled"]
 pub struct ConnectivityEvents(BoxStream<'static, ConnectivityEvent>);
 
@@ -220,11 +225,10 @@ impl Stream for ConnectivityEvents {
 
 debug_fields!(ConnectivityEvents, |_| {});
 
-/// Compares the table with what its listener has been told.
+/// Produces events by comparing the table with its previous snapshot.
 struct Listener {
     table: watch::Receiver<Table>,
     closed: CancellationToken,
-    /// The rows that the listener knows.
     seen: BTreeMap<NodeId, Row>,
     pending: VecDeque<ConnectivityEvent>,
 }
@@ -253,7 +257,7 @@ impl Listener {
         }
     }
 
-    /// Adds the events that lead from what the listener knows to what there is now. Returns whether any node is
+    /// Queues an event for each change since the last snapshot. Returns `true` if any node is
     /// connected.
     fn compare(&mut self) -> bool {
         let table = self.table.borrow_and_update();
@@ -302,23 +306,23 @@ fn disconnected(node_id: NodeId, row: &Row, reason: Option<Status>) -> Connectiv
     }
 }
 
-/// Why calls fail on a node that its manager has no longer.
+/// The error message for calls to a removed node.
 pub(crate) const REMOVED: &str = "the node was removed";
 
-/// Why calls fail on a client that is no longer connected.
+/// The error message for calls to a disconnected client.
 pub(crate) const DISCONNECTED: &str = "the client has disconnected";
 
-/// Whether each node of a manager is connected. Clones share the table.
+/// The writing side of a manager's connectivity table. Clones share the table.
 #[derive(Clone, Debug)]
 pub(crate) struct Connections(Arc<watch::Sender<Table>>);
 
 /// One row per node.
 #[derive(Debug)]
 pub(super) struct Table {
-    /// Why nodes that are no longer in the table are not connected.
+    /// The disconnection reason reported for removed rows.
     reason: &'static str,
     rows: BTreeMap<NodeId, Row>,
-    /// Counts all changes of all rows.
+    /// A logical clock that ticks on every change.
     clock: u64,
     /// Wakes listeners in a fixed order, which simulations rely on. `watch` alone wakes them in random order.
     listeners: Arc<Notify>,
@@ -337,27 +341,27 @@ impl Table {
     }
 }
 
-/// What the table says about one node.
+/// The connection state of one node.
 #[derive(Clone, Debug)]
 struct Row {
-    /// When the node was added, by the table's clock: an id that is used again belongs to another node.
+    /// The logical time of insertion. It distinguishes nodes that reuse an id.
     added: u64,
     address: Arc<str>,
     is_connected: bool,
-    /// When that changed last, by the table's clock.
+    /// The logical time at which `is_connected` last changed.
     changed: u64,
-    /// When that changed last.
+    /// The wall-clock time of that change.
     since: SystemTime,
     last_failure: Option<Status>,
 }
 
 impl Connections {
-    /// The nodes of a manager, which are there until they are removed.
+    /// Creates the table for a manager's nodes.
     pub(crate) fn of_manager() -> Self {
         Self::new(REMOVED)
     }
 
-    /// The clients of a server, which are there while they are connected.
+    /// Creates the table for a server's clients, whose rows are removed when they disconnect.
     pub(crate) fn of_clients() -> Self {
         Self::new(DISCONNECTED)
     }
@@ -387,21 +391,21 @@ impl Connections {
     }
 }
 
-/// One node's row, for whoever runs its connection.
+/// A handle for updating one node's row.
 #[derive(Debug)]
 pub(crate) struct ConnectionRow {
     connections: Connections,
     id: NodeId,
-    /// When the row was added. Unset before that.
+    /// The logical time of insertion, once the row is in the table.
     added: OnceLock<u64>,
-    /// How often the node was connected to.
+    /// The number of established connections.
     pub(crate) opened: AtomicU64,
-    /// How many connections, and attempts to connect, failed.
+    /// The number of failed connections and connection attempts.
     pub(crate) failed: AtomicU64,
 }
 
 impl ConnectionRow {
-    /// Adds the row to the table: the manager has the node now, at this `address`, and no other with its id.
+    /// Inserts the row when the node enters the pool.
     pub(crate) fn add(&self, address: Arc<str>) {
         self.connections.0.send_modify(|table| {
             let added = table.tick();
@@ -420,13 +424,13 @@ impl ConnectionRow {
         });
     }
 
-    /// Notes that the node is connected.
+    /// Marks the node as connected.
     pub(crate) fn open(&self) {
         self.opened.fetch_add(1, Ordering::Relaxed);
         self.change(|row| row.is_connected = true);
     }
 
-    /// Notes that the connection, or an attempt to connect, failed.
+    /// Records a failed connection or connection attempt.
     pub(crate) fn fail(&self, status: &Status) {
         self.failed.fetch_add(1, Ordering::Relaxed);
         self.change(|row| {
@@ -442,12 +446,11 @@ impl ConnectionRow {
         row.is_some_and(|row| row.is_connected)
     }
 
-    /// Notes that the node has another address, where it is not connected yet.
+    /// Updates the node's address.
     pub(crate) fn move_to(&self, address: Arc<str>) {
         self.change(|row| row.address = address);
     }
 
-    /// Removes the row.
     pub(crate) fn remove(&self) {
         self.connections.0.send_if_modified(|table| {
             let is_here = table.rows.get(&self.id).is_some_and(|row| self.is(row));
@@ -459,7 +462,7 @@ impl ConnectionRow {
         });
     }
 
-    /// Changes the row, and notifies listeners if the node was connected or disconnected by that.
+    /// Applies `change`, and notifies listeners if `is_connected` changed.
     fn change(&self, change: impl FnOnce(&mut Row)) {
         self.connections.0.send_if_modified(|table| {
             let Table {
@@ -484,7 +487,7 @@ impl ConnectionRow {
         });
     }
 
-    /// Whether `row` is this one, and not that of another node that was given the id later.
+    /// Returns `false` if `row` belongs to a later node with the same id.
     fn is(&self, row: &Row) -> bool {
         self.added.get() == Some(&row.added)
     }
@@ -519,7 +522,7 @@ mod tests {
         row
     }
 
-    /// The events that are ready: a node's id, negative if it is disconnected.
+    /// Returns the node ids of the ready events, negated for disconnections.
     fn ready(events: &mut ConnectivityEvents) -> Vec<i64> {
         let mut next = || unconstrained(events.next()).now_or_never().flatten();
         let ids = std::iter::from_fn(&mut next).map(|event| {
@@ -534,7 +537,7 @@ mod tests {
     }
 
     #[test]
-    fn each_listener_gets_all_events_in_order_and_a_late_one_the_present_state_first() {
+    fn listeners_get_the_current_state_then_ordered_events() {
         let Fixture {
             connections,
             connectivity,

@@ -19,7 +19,7 @@ use crate::net::tls::TlsError;
 use crate::rpc::{CallOutcome, NodeId, status};
 use crate::util::{Tasks, cut, debug_fields, debug_is_text};
 
-/// Why a call failed on one node.
+/// The error of a call at one node.
 #[derive(Clone)]
 pub struct NodeError {
     node: NodeId,
@@ -40,58 +40,59 @@ impl NodeError {
         }
     }
 
-    /// Its size in bytes, without its status's source.
+    /// Returns the size in bytes, excluding the status's source.
     pub(crate) fn size(&self) -> usize {
         status::size(&self.status)
     }
 
-    /// Reduces it to its code and a part of the message.
+    /// Keeps only the code and a truncated message.
     pub(crate) fn shorten(&mut self) {
-        let message = cut(self.status.message().to_string(), LISTED);
+        let message = cut(self.status.message().to_string(), MAX_LISTED_BYTES);
         self.status = Status::new(self.status.code(), message);
     }
 
-    /// The node on which the call failed.
+    /// Returns the id of the node.
     pub fn node_id(&self) -> NodeId {
         self.node
     }
 
-    /// The node's address as it was given to the manager, or `unknown`.
+    /// Returns the node's address as it was given to the manager, or `unknown`.
     pub fn address(&self) -> &str {
         &self.address
     }
 
-    /// The status that the node answered with, or the reason why it did not: `Unavailable` if it could not be reached
-    /// or its connection broke, `DeadlineExceeded` if the call's deadline passed, `NotFound` if the configuration does
-    /// not have it.
+    /// Returns the node's error status, or the reason why it did not answer: `Unavailable` if it
+    /// was unreachable or its connection broke, `DeadlineExceeded` if the call timed out, or
+    /// `NotFound` if it is not in the configuration.
     ///
-    /// A node's message of more than 4 KiB is cut in the middle. Details or metadata of more than 16 KiB are dropped.
-    /// The message says so in square brackets.
+    /// A message longer than 4 KiB is truncated in the middle, and details or metadata larger than
+    /// 16 KiB are dropped. A note in square brackets marks either change.
     pub fn status(&self) -> &Status {
         &self.status
     }
 
-    /// Whether the node may have handled the request, or still does. `false` if it certainly has not: the request never left
-    /// this process, or HTTP/2 reported that the node did not process it. Then even a request that must
-    /// not be handled twice can be sent again.
+    /// Returns `true` if the node may have handled the request, or may still handle it.
     ///
-    /// An error that the node itself answered with counts as handled.
+    /// `false` means that the request never left this process, or that HTTP/2 reported it as
+    /// unprocessed. It is then safe to retry even a non-idempotent request.
+    ///
+    /// An error returned by the node itself counts as handled.
     pub fn may_be_handled(&self) -> bool {
         self.may_be_handled
     }
 
-    /// Why there is no connection to the node, if that is because of TLS. `None` for all other errors, and in
-    /// [lists](crate::errors::QuorumCallError) of errors that were shortened.
+    /// Returns the TLS error that prevented the connection, if any. Errors that were shortened to
+    /// fit a [`QuorumCallError`](crate::errors::QuorumCallError) return `None`.
     pub fn tls(&self) -> Option<&TlsError> {
         status::find_cause(&self.status)
     }
 
-    /// The code of [`status`](Self::status).
+    /// Returns the code of [`status`](Self::status).
     pub fn code(&self) -> Code {
         self.status.code()
     }
 
-    /// The status alone, for code that passes it on.
+    /// Consumes the error and returns its status.
     pub fn into_status(self) -> Status {
         self.status
     }
@@ -114,7 +115,8 @@ impl Error for NodeError {
     }
 }
 
-/// The status of a handler whose nested call failed: the same code, with a text that names the node.
+/// Lets a handler propagate the error of a nested call. The code is kept, and the message names the
+/// node.
 impl From<NodeError> for Status {
     fn from(error: NodeError) -> Self {
         Self::new(error.code(), error.to_string())
@@ -131,10 +133,10 @@ impl From<&NodeError> for CallOutcome {
     }
 }
 
-/// The most bytes of an error in a list, or of a shortened message.
-const LISTED: usize = 512;
+/// The maximum length of a listed or shortened error message.
+const MAX_LISTED_BYTES: usize = 512;
 
-/// Node errors on one line.
+/// Formats node errors on one line.
 pub(crate) struct Listed<'a>(pub(crate) &'a [NodeError]);
 
 impl fmt::Display for Listed<'_> {
@@ -143,23 +145,23 @@ impl fmt::Display for Listed<'_> {
             if at > 0 {
                 f.write_str("; ")?;
             }
-            f.write_str(&cut(error.to_string(), LISTED))?;
+            f.write_str(&cut(error.to_string(), MAX_LISTED_BYTES))?;
         }
         Ok(())
     }
 }
 
-/// The errors of nodes from now on: a stream that ends when the manager closes.
+/// A stream of node errors that ends when the manager closes. Created by
 /// [`Manager::node_errors`](crate::Manager::node_errors) and
-/// [`Configuration::node_errors`](crate::Configuration::node_errors) create it.
+/// [`Configuration::node_errors`](crate::Configuration::node_errors).
 ///
-/// Each call that fails on a node adds an error here, besides the one that its caller gets. Some callers get none:
-/// those of one-way calls that could not be sent or were dropped for lack of room, and of decided calls that later fail
-/// on a node. Calls that their callers withdraw add no error.
+/// Every failure of a call at a node appears here. That includes failures that no caller sees:
+/// one-way messages that could not be sent or were dropped, and stragglers that fail after their
+/// call was decided. Cancelled calls do not appear.
 ///
-/// The stream is for monitoring, not for accounting: at most [`CAPACITY`](Self::CAPACITY) errors wait for a listener,
-/// and beyond that the oldest is lost. [`missed`](Self::missed) counts those. The waiting errors are bounded in
-/// [bytes](Self::CAPACITY_BYTES), too.
+/// Use the stream for monitoring, not for accounting. It buffers up to [`CAPACITY`](Self::CAPACITY)
+/// errors and then drops the oldest, which [`missed`](Self::missed) counts. The buffer is also
+/// limited in [bytes](Self::CAPACITY_BYTES).
 ///
 /// ```no_run
 /// # async fn example(manager: gorums_runtime::Manager) {
@@ -174,7 +176,7 @@ impl fmt::Display for Listed<'_> {
 ///
 /// # Cancel safety
 ///
-/// The stream may be polled, left and polled again.
+/// Waiting for the next error is cancel safe.
 #[must_use = "errors are missed unless the stream is polled"]
 pub struct NodeErrors {
     errors: BroadcastStream<Arc<Report>>,
@@ -185,19 +187,19 @@ pub struct NodeErrors {
 }
 
 impl NodeErrors {
-    /// The most errors that wait for a listener.
+    /// The maximum number of buffered errors.
     pub const CAPACITY: usize = 1024;
 
-    /// The most bytes of complete errors that wait for listeners. Beyond that, a new error is reduced to its code and
-    /// the beginning and end of its message.
+    /// The maximum total size of buffered errors. Beyond it, new errors keep only their code and a
+    /// truncated message.
     pub const CAPACITY_BYTES: usize = 4 * 1024 * 1024;
 
-    /// How many errors, of any node, were lost because the stream was not polled in time.
+    /// Returns how many errors, from any node, were dropped because the buffer was full.
     pub fn missed(&self) -> u64 {
         self.missed
     }
 
-    /// The errors of these nodes only.
+    /// Restricts the stream to `nodes`.
     pub(crate) fn of(self, nodes: impl Iterator<Item = NodeId>) -> Self {
         Self {
             nodes: Some(nodes.collect()),
@@ -235,7 +237,7 @@ debug_fields!(NodeErrors, |it| {
     missed: it.missed,
 });
 
-/// Where the nodes of one manager report their errors.
+/// The sending side of a manager's [`NodeErrors`] streams.
 #[derive(Clone)]
 pub(crate) struct Reports {
     ring: broadcast::Sender<Arc<Report>>,
@@ -246,7 +248,7 @@ pub(crate) struct Reports {
 /// An error in the ring.
 struct Report {
     error: NodeError,
-    /// How many bytes it occupies of those that wait.
+    /// The size that this error adds to `waiting`.
     bytes: usize,
     waiting: Arc<AtomicUsize>,
 }
@@ -269,11 +271,11 @@ impl Reports {
     pub(crate) fn report(&self, make: impl FnOnce() -> NodeError) {
         if self.ring.receiver_count() > 0 {
             // Fails only if the last listener has just left.
-            let _ = self.ring.send(self.take_in(make()));
+            let _ = self.ring.send(self.account(make()));
         }
     }
 
-    fn take_in(&self, mut error: NodeError) -> Arc<Report> {
+    fn account(&self, mut error: NodeError) -> Arc<Report> {
         let mut bytes = error.size();
         // Concurrent reports may exceed the bound by one error each.
         if self.waiting.load(Ordering::Relaxed) + bytes > NodeErrors::CAPACITY_BYTES {
@@ -311,7 +313,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_waits_for_a_listener_is_bounded_in_bytes() {
+    fn buffered_errors_are_bounded_in_bytes() {
         let reports = Reports::new();
         let tasks_end = tokio_util::sync::CancellationToken::new();
         let mut listener = NodeErrors {
@@ -339,7 +341,7 @@ mod tests {
         assert_eq!(read.len(), NodeErrors::CAPACITY);
         assert!(read.iter().all(|error| error.code() == Code::Internal));
         assert!(reports.waiting.load(Ordering::Relaxed) < NodeErrors::CAPACITY_BYTES);
-        // There is room again.
+        // The buffer has capacity again.
         let details = Bytes::from(vec![7; DETAILS]);
         let status = Status::with_details(Code::Internal, "", details);
         reports.report(|| NodeError::new(NodeId::new(1), "10.0.0.1:4000".into(), status));

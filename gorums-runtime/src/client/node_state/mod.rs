@@ -29,27 +29,24 @@ use crate::rpc::status::bounded;
 use crate::rpc::{NodeAddress, NodeId, Transport};
 use crate::util::{Mutex, RwLock, Tasks};
 
-/// What one node shares with its connection and its streams.
+/// The state that a node shares with its connections and streams.
 #[derive(Debug)]
 pub(crate) struct NodeInfo {
     pub(crate) id: NodeId,
-    /// Where it is now.
     address: RwLock<Arc<NodeAddress>>,
-    /// How calls travel to the node.
     pub(crate) transport: Transport,
-    /// How messages to and from the node are sent, as with all nodes of its manager.
+    /// The manager's message options.
     pub(crate) messages: Arc<MessageOptions>,
-    /// Where the nodes of the manager report their errors.
     pub(crate) reports: Reports,
     pub(crate) observations: Observations,
-    /// Whether the node is connected, for whoever asks the manager.
+    /// The node's row in the manager's connectivity table.
     pub(crate) connection: ConnectionRow,
     /// The node's background work.
     pub(crate) tasks: Tasks,
     pub(crate) drain: Drain,
-    /// Why the node was removed. Unset before that.
+    /// The reason for the node's removal, once it is removed.
     removed: OnceLock<&'static str>,
-    /// Whether the last handle to the node was dropped, so that its failures interest nobody.
+    /// Set when the last handle is dropped. Later failures are not reported.
     dropped: AtomicBool,
 }
 
@@ -78,18 +75,18 @@ impl NodeInfo {
         }
     }
 
-    /// The node's id, and where it is now.
+    /// Returns the node's id and current address.
     pub(crate) fn address(&self) -> Arc<NodeAddress> {
         Arc::clone(&self.address.read())
     }
 
-    /// Notes that the node is at another address from now on.
+    /// Updates the node's address.
     pub(crate) fn move_to(&self, address: NodeAddress) {
         self.connection.move_to(Arc::clone(&address.name));
         *self.address.write() = Arc::new(address);
     }
 
-    /// Records and reports that a call that was sent at `sent` failed. Returns the status that its caller gets.
+    /// Records and reports the failure of a call sent at `sent`. Returns the status for its caller.
     pub(crate) fn fail(&self, sent: Instant, status: Status) -> Status {
         self.report(sent, self.explain(status))
     }
@@ -115,12 +112,12 @@ impl NodeInfo {
         status
     }
 
-    /// The error of a call that failed on the node.
+    /// Attaches the node's id and address to `status`.
     pub(crate) fn error(&self, status: Status) -> NodeError {
         NodeError::new(self.id, Arc::clone(&self.address().name), status)
     }
 
-    /// The status of a failed call: if this side closed the node's connection, it says so.
+    /// Replaces an `Unavailable` status with the real cause if the node was closed locally.
     pub(crate) fn explain(&self, status: Status) -> Status {
         match status.code() {
             Code::Unavailable if self.is_closed() => self.ended(),
@@ -128,22 +125,22 @@ impl NodeInfo {
         }
     }
 
-    /// Whether this side has closed the node's connection.
+    /// Returns `true` if the node was removed or its manager closed.
     pub(crate) fn is_closed(&self) -> bool {
         self.tasks.closed().is_cancelled()
     }
 
-    /// The status of calls once the node's background work has ended.
+    /// Returns the error for calls to a closed node.
     pub(crate) fn ended(&self) -> Status {
         Status::unavailable(*self.removed.get().unwrap_or(&"the manager is closed"))
     }
 
-    /// Ends the recording and reporting of failures: the last handle to the node is dropped.
+    /// Stops reporting failures, because the last handle to the node was dropped.
     pub(crate) fn drop_handle(&self) {
         self.dropped.store(true, Ordering::SeqCst);
     }
 
-    /// Closes the node's connection for good, for the `reason` given, which calls on it fail with.
+    /// Closes the node permanently. Its calls fail with `reason`.
     pub(crate) fn remove(&self, reason: &'static str) {
         let _ = self.removed.set(reason);
         self.connection.remove();
@@ -151,10 +148,10 @@ impl NodeInfo {
     }
 }
 
-/// The weight of a new measurement in the moving average of a latency, as in Gorums (2026).
-const WEIGHT: f64 = 0.2;
+/// The weight of a new sample in the latency average, as in Gorums for Go after v0.11.0.
+const LATENCY_SAMPLE_WEIGHT: f64 = 0.2;
 
-/// What calls have measured of one node: how fast it answers, and how it failed last.
+/// One node's measured latency and last error.
 #[derive(Debug)]
 #[repr(align(128))]
 pub(crate) struct Observations {
@@ -166,7 +163,7 @@ pub(crate) struct Observations {
     meter: NodeMeter,
 }
 
-/// How a node failed last.
+/// The latest failure of a call at a node.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct LastError {
@@ -179,7 +176,7 @@ pub struct LastError {
 impl Observations {
     const UNMEASURED: u64 = u64::MAX;
 
-    /// None yet. `meter` counts them, too.
+    /// Creates empty statistics. Every sample is also recorded in `meter`.
     pub(crate) fn new(meter: NodeMeter) -> Self {
         Self {
             latency: AtomicU64::new(Self::UNMEASURED),
@@ -210,28 +207,31 @@ impl Observations {
         self.last_error.lock().clone()
     }
 
-    /// Whether somebody counts each reply, or sees it. Otherwise one of those that arrive together is enough.
+    /// Returns `true` if metrics or tracing need every reply's latency. Otherwise one sample per
+    /// batch is enough.
     pub(crate) fn sees_each(&self) -> bool {
         self.meter.is_on() || telemetry::shows_replies()
     }
 
-    /// Records the time until a reply.
+    /// Records the latency of a reply.
     pub(crate) fn measure(&self, latency: Duration) {
         self.meter.reply(latency);
         let nanoseconds = Self::nanoseconds(latency);
         let average = |before| {
             Some(match before {
                 Self::UNMEASURED => nanoseconds,
-                before => (before as f64 * (1.0 - WEIGHT) + nanoseconds as f64 * WEIGHT) as u64,
+                before => {
+                    (before as f64 * (1.0 - LATENCY_SAMPLE_WEIGHT)
+                        + nanoseconds as f64 * LATENCY_SAMPLE_WEIGHT) as u64
+                }
             })
         };
-        // Concurrent measurements all count, in any order. It never fails, since there is always an average.
+        // This cannot fail, because the closure always returns `Some`.
         let _ = self
             .latency
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, average);
     }
 
-    /// What else counts the replies and failures.
     pub(crate) fn meter(&self) -> &NodeMeter {
         &self.meter
     }
@@ -260,7 +260,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_latency_is_unmeasured_then_the_first_measurement_then_a_moving_average() {
+    fn latency_is_a_moving_average() {
         let observations = Observations::new(NodeMeter::default());
         assert_eq!(observations.latency(), None);
         observations.measure(Duration::from_millis(10));
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_success_is_measured_and_a_failure_is_kept() {
+    fn success_does_not_clear_the_last_error() {
         let observations = Observations::new(NodeMeter::default());
         observations.fail(Status::internal("broken"));
         assert_eq!(observations.latency(), None);

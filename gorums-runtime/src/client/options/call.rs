@@ -12,10 +12,10 @@ use crate::client::thrifty::Thrifty;
 use crate::rpc::Deadline;
 use crate::util::{debug_fields, metadata_keys};
 
-/// The metadata by which a call names its group.
+/// The metadata key that selects a group.
 pub(crate) const GROUP: &str = "gorums-group";
 
-/// The options of a call: its deadline, its metadata, and what happens to it once it is decided.
+/// Per-call options, such as the timeout, metadata and handling of stragglers.
 ///
 /// The generated `with_options` of a service applies them to every call made through the returned handle. Most calls
 /// also have setters of their own.
@@ -27,7 +27,7 @@ pub(crate) const GROUP: &str = "gorums-group";
 /// let options = CallOptions::new().with_timeout(Duration::from_millis(50)).cancel_rest();
 /// ```
 ///
-/// Mocks, which are given options, can read them:
+/// Mocks can inspect the options that they receive:
 ///
 /// ```
 /// # use std::time::Duration;
@@ -44,9 +44,9 @@ pub struct CallOptions {
     pub(crate) metadata: Option<Arc<MetadataMap>>,
     pub(crate) cancel_rest: bool,
     pub(crate) is_independent: bool,
-    /// What is around the call, inside of what its manager has.
+    /// These run inside the manager's interceptors.
     pub(crate) interceptors: ClientInterceptors,
-    /// How the call goes to some of the nodes first. Only for methods that allow it.
+    /// Valid only for idempotent methods.
     pub(crate) thrifty: Option<Thrifty>,
 }
 
@@ -60,21 +60,20 @@ debug_fields!(CallOptions, |it| {
 });
 
 impl CallOptions {
-    /// No deadline, no metadata, nested in the call that a handler serves, and a decided call goes on at the nodes that
-    /// have not answered.
+    /// Creates the default options: no timeout and no metadata. Nested calls inherit from their
+    /// parent call, and stragglers continue in the background.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Ends a call `timeout` after it started, unless it has ended by then. The deadline travels to the servers as
-    /// `grpc-timeout`. Without it a call waits as long as a node may answer.
+    /// Sets the call's timeout, measured from its start. Servers receive it as `grpc-timeout`.
+    /// Without a timeout, a call waits as long as a node may still answer.
     pub fn with_timeout(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);
         self
     }
 
-    /// Sends `metadata` along with the request, in addition to what was set before. Its entries replace those with the
-    /// same keys.
+    /// Adds `metadata` to the request. Its entries replace earlier entries with the same key.
     pub fn with_metadata(mut self, metadata: MetadataMap) -> Self {
         if !metadata.is_empty() {
             let before = self.metadata.take().map(Arc::unwrap_or_clone);
@@ -85,118 +84,122 @@ impl CallOptions {
         self
     }
 
-    /// Calls the replicas of one of several groups, where the servers have [`Groups`](crate::server::Groups). Others ignore it.
+    /// Selects a replica group on servers that have [`Groups`](crate::server::Groups). Other
+    /// servers ignore it.
     pub fn group(self, group: u64) -> Self {
         let mut metadata = MetadataMap::new();
         metadata.insert(GROUP, group.into());
         self.with_metadata(metadata)
     }
 
-    /// Withdraws a quorum call, once it is decided, from the nodes that have not answered yet.
+    /// Cancels the remaining requests once a quorum call is decided.
     ///
-    /// Use it for expensive calls that change nothing at the servers. A server may take thousands of withdrawals at
-    /// once for an attack and close the connection.
+    /// Use it for expensive calls without side effects. A server may treat thousands of
+    /// simultaneous cancellations as an attack and close the connection.
     pub fn cancel_rest(mut self) -> Self {
         self.cancel_rest = true;
         self
     }
 
-    /// Makes a call that a handler makes independent of the call that the handler serves.
+    /// Detaches a nested call, made inside a handler, from the parent call that the handler serves.
     ///
-    /// Otherwise such a nested call ends at the deadline of the served call, if that is before its own, and is
-    /// withdrawn when the caller of the served call gives up.
+    /// By default, a nested call inherits the parent's deadline if that is earlier than its own,
+    /// and is cancelled with the parent.
     pub fn independent(mut self) -> Self {
         self.is_independent = true;
         self
     }
 
-    /// Lets quorum calls contact one quorum first, and others when it fails or is late; see [`Thrifty`].
+    /// Makes quorum calls contact a single quorum first, and other nodes only on failure or delay;
+    /// see [`Thrifty`].
     ///
-    /// A method has to be declared for it: with `option idempotency_level = NO_SIDE_EFFECTS` or `IDEMPOTENT` in its proto. A
-    /// quorum call of another method ends as [`NotIdempotent`](crate::errors::QuorumCallErrorKind::NotIdempotent), and is not
-    /// sent; [the call's own `with_thrifty`](crate::QuorumCall::with_thrifty) does not compile for such a method.
-    /// [`responses`](crate::AggregateCall::responses) and one-way calls go to all nodes in any case.
+    /// The method must have `option idempotency_level = NO_SIDE_EFFECTS` or `IDEMPOTENT`. Quorum
+    /// calls of other methods fail with
+    /// [`NotIdempotent`](crate::errors::QuorumCallErrorKind::NotIdempotent) without being sent;
+    /// [`QuorumCall::with_thrifty`](crate::QuorumCall::with_thrifty) checks this at compile time.
+    /// [`responses`](crate::AggregateCall::responses) and one-way calls always go to all nodes.
     pub fn with_thrifty(mut self, thrifty: &Thrifty) -> Self {
         self.thrifty = Some(thrifty.clone());
         self
     }
 
-    /// Puts `interceptor` around the calls that have these options, inside of those that were added before; see
-    /// [`ClientInterceptor`].
+    /// Adds a [`ClientInterceptor`]. It runs inside previously added interceptors.
     pub fn with_interceptor(mut self, interceptor: impl ClientInterceptor) -> Self {
         self.interceptors.push(interceptor);
         self
     }
 
-    // Not `timeout` and `metadata`: those have been setters, and programs use them.
+    // The names `timeout` and `metadata` are taken by released setters.
 
-    /// How long a call may take, if [`with_timeout`](Self::with_timeout) has set it.
+    /// Returns the timeout set by [`with_timeout`](Self::with_timeout).
     pub fn timeout_if_set(&self) -> Option<Duration> {
         self.timeout
     }
 
-    /// What is sent along with a request, if [`with_metadata`](Self::with_metadata) has set it.
+    /// Returns the metadata set by [`with_metadata`](Self::with_metadata).
     pub fn metadata_if_set(&self) -> Option<&MetadataMap> {
         self.metadata.as_deref()
     }
 
-    /// How calls go to some of the nodes first, if [`with_thrifty`](Self::with_thrifty) has set it.
+    /// Returns the strategy set by [`with_thrifty`](Self::with_thrifty).
     pub fn thrifty_if_set(&self) -> Option<&Thrifty> {
         self.thrifty.as_ref()
     }
 
-    /// Whether [`cancel_rest`](Self::cancel_rest) was called.
+    /// Returns `true` if [`cancel_rest`](Self::cancel_rest) is set.
     pub fn cancels_rest(&self) -> bool {
         self.cancel_rest
     }
 
-    /// Whether [`independent`](Self::independent) was called.
+    /// Returns `true` if [`independent`](Self::independent) is set.
     pub fn is_independent(&self) -> bool {
         self.is_independent
     }
 
-    /// The deadline of a call that starts `now`.
+    /// Returns the deadline of a call that starts at `now`.
     pub(crate) fn deadline(&self, now: Instant) -> Deadline {
         let own = Deadline::since(now, self.timeout);
-        match self.served() {
-            Some(served) => own.or_earlier(served.deadline()),
+        match self.parent() {
+            Some(parent) => own.or_earlier(parent.deadline()),
             None => own,
         }
     }
 
-    /// When a call that starts now is withdrawn because it serves nobody any more.
+    /// Returns a future that completes when the parent call is cancelled.
     pub(crate) fn withdrawal(&self) -> Withdrawal {
-        Withdrawal::with(self.served())
+        Withdrawal::with(self.parent())
     }
 
-    /// Whether a call that starts now would serve nobody.
+    /// Returns `true` if the parent call is already cancelled.
     pub(crate) fn is_withdrawn(&self) -> bool {
-        self.served().is_some_and(|served| served.is_abandoned())
+        self.parent().is_some_and(|parent| parent.is_abandoned())
     }
 
-    /// The call that a call which starts now serves, if any.
+    /// Returns the call that the current handler serves, unless these options are independent.
     #[inline]
-    fn served(&self) -> Option<Arc<dyn Served>> {
-        match self.is_independent {
-            true => None,
-            false => nested::current(),
+    fn parent(&self) -> Option<Arc<dyn Served>> {
+        if self.is_independent {
+            None
+        } else {
+            nested::current()
         }
     }
 }
 
-/// The setters for the options of a call that has not started. `$options` is where the call has them.
+/// Defines the option setters of a call builder. `$options` is the path of its `CallOptions` field.
 macro_rules! option_methods {
     (decided $($options:tt)+) => {
         option_methods!($($options)+);
 
-        /// Withdraws the call, once it is decided, from the nodes that have not answered yet. See
+        /// Cancels the remaining requests once the call is decided. See
         /// [`CallOptions::cancel_rest`](crate::CallOptions::cancel_rest).
         pub fn cancel_rest(mut self) -> Self {
             self.$($options)+ = self.$($options)+.cancel_rest();
             self
         }
 
-        /// Contacts one quorum first, and others when it fails or is late; see [`Thrifty`](crate::Thrifty).
+        /// Contacts a single quorum first, and other nodes only on failure or delay; see
+        /// [`Thrifty`](crate::Thrifty).
         ///
         /// It compiles only for methods with `option idempotency_level = NO_SIDE_EFFECTS` or `IDEMPOTENT` in their proto.
         pub fn with_thrifty(self, thrifty: &crate::Thrifty) -> Self
@@ -206,7 +209,7 @@ macro_rules! option_methods {
             self.thrifty(thrifty)
         }
 
-        /// The same for any method: a call of one that is not declared idempotent fails.
+        /// Like `with_thrifty`, but checks idempotency at run time.
         #[doc(hidden)]
         pub fn thrifty(mut self, thrifty: &crate::Thrifty) -> Self {
             self.$($options)+ = self.$($options)+.with_thrifty(thrifty);
@@ -214,21 +217,21 @@ macro_rules! option_methods {
         }
     };
     ($($options:tt)+) => {
-        /// Ends the call `timeout` after it started, with `DeadlineExceeded` unless it has ended by then. The
-        /// deadline travels to the servers as `grpc-timeout`. Without it a call waits as long as a node may answer.
+        /// Fails the call with `DeadlineExceeded` if it has not ended `timeout` after its start.
+        /// See [`CallOptions::with_timeout`](crate::CallOptions::with_timeout).
         pub fn with_timeout(mut self, timeout: std::time::Duration) -> Self {
             self.$($options)+ = self.$($options)+.with_timeout(timeout);
             self
         }
 
-        /// Sends `metadata` along with the request, in addition to that of the service's options. Its entries replace
-        /// those with the same keys.
+        /// Adds `metadata` to the request. Its entries replace the handle's entries with the same
+        /// key.
         pub fn with_metadata(mut self, metadata: tonic::metadata::MetadataMap) -> Self {
             self.$($options)+ = self.$($options)+.with_metadata(metadata);
             self
         }
 
-        /// Makes a call that a handler makes independent of the call that the handler serves. See
+        /// Detaches a nested call from its parent's deadline and cancellation. See
         /// [`CallOptions::independent`](crate::CallOptions::independent).
         pub fn independent(mut self) -> Self {
             self.$($options)+ = self.$($options)+.independent();

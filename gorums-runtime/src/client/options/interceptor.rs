@@ -1,4 +1,4 @@
-//! Functions around each call that a client makes.
+//! Client interceptors.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -11,15 +11,17 @@ use tonic::metadata::MetadataMap;
 use crate::rpc::{CallOutcome, ConfigurationId, Deadline, MethodDescriptor, NodeId};
 use crate::util::debug_fields;
 
-/// A function around each call that a client makes.
+/// A hook that observes or modifies outgoing calls.
 ///
-/// [`ManagerBuilder::intercept`](crate::ManagerBuilder::intercept) adds one to all calls of a manager,
-/// [`CallOptions::with_interceptor`](crate::CallOptions::with_interceptor) to those of one configuration. A manager's are outside of a
-/// configuration's, and the one that was added first is outermost: it sees a call first and its end last.
+/// Add one to all calls of a manager with
+/// [`ManagerBuilder::intercept`](crate::ManagerBuilder::intercept), or to one handle with
+/// [`CallOptions::with_interceptor`](crate::CallOptions::with_interceptor). The manager's
+/// interceptors wrap the handle's. The first one added is outermost: it sees the start of a call
+/// first and its end last.
 ///
-/// An interceptor may add metadata, change the request, or refuse the call, so that nothing is sent. The watch that it
-/// returns sees the outcome of each node, which it may change or reject, and the end of the call. It does not wait: what
-/// takes time belongs around the code that makes the call, or into a
+/// An interceptor can add metadata, modify the request, or reject the call before it is sent. It
+/// can return a [`CallWatch`] to observe, modify or reject each node's reply. Interceptors are
+/// synchronous, so do slow work before making the call, or in a
 /// [`ServerInterceptor`](crate::interceptors::ServerInterceptor). A panic fails the call.
 ///
 /// ```
@@ -51,22 +53,22 @@ use crate::util::debug_fields;
 /// # }
 /// ```
 pub trait ClientInterceptor: Send + Sync + 'static {
-    /// Sees a call before it is sent. Returns what watches the rest of it, if anything does.
+    /// Called before a call is sent. Optionally returns an observer for the rest of the call.
     ///
     /// # Errors
     ///
-    /// Why the call is not sent. It fails with this status on each of its nodes.
+    /// An error rejects the call, which then fails with that status at every node.
     fn start(&self, call: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status>;
 }
 
-/// What watches a call that was sent.
+/// An observer of one call, returned by [`ClientInterceptor::start`].
 pub trait CallWatch: Send + Sync {
-    /// Sees a node's reply or error. Of a method that streams its replies, sees each.
+    /// Called for each reply or error from a node, including every streamed reply.
     ///
-    /// A call does not wait for the nodes that have not answered when it ends; their outcomes are not seen.
+    /// It is not called for nodes that answer after the call has ended.
     fn node(&mut self, _outcome: &mut NodeOutcome<'_>) {}
 
-    /// Sees how the call ended, after `elapsed` since its start.
+    /// Called when the call ends, with the time since its start.
     fn end(&mut self, _outcome: CallOutcome, _elapsed: Duration) {}
 }
 
@@ -82,43 +84,43 @@ pub struct ClientCall<'a> {
 }
 
 impl ClientCall<'_> {
-    /// The method that is called.
+    /// Returns the called method.
     pub fn method(&self) -> &'static MethodDescriptor {
         self.method
     }
 
-    /// The configuration that is called. `None` for calls to one node.
+    /// Returns the id of the called configuration, or `None` for a single-node call.
     pub fn configuration_id(&self) -> Option<ConfigurationId> {
         self.configuration
     }
 
-    /// The nodes that are called. A function that makes each node's request may skip some of them.
+    /// Returns the target nodes. A per-node request function may skip some of them.
     pub fn nodes(&self) -> &[NodeId] {
         self.nodes
     }
 
-    /// The time until the call's deadline. `None` if it has none.
+    /// Returns the time left until the deadline, if there is one.
     pub fn remaining(&self) -> Option<Duration> {
         self.deadline.remaining()
     }
 
-    /// The metadata of the call, without that of its manager.
+    /// Returns the call's own metadata, which excludes the manager's.
     pub fn metadata_mut(&mut self) -> &mut MetadataMap {
         Arc::make_mut(self.metadata.get_or_insert_default())
     }
 
-    /// The request, if its type is `T`.
+    /// Returns the request if its type is `T`.
     pub fn request_as<T: Message + 'static>(&self) -> Option<&T> {
         (*self.request).downcast_ref()
     }
 
-    /// The request, to change it, if its type is `T`. The nodes, and the quorum function, get what it becomes. A function
-    /// that makes each node's request is called after that.
+    /// Returns the request mutably if its type is `T`. The nodes, the quorum function and any
+    /// per-node request function see the modified request.
     pub fn request_as_mut<T: Message + 'static>(&mut self) -> Option<&mut T> {
         self.request.downcast_mut()
     }
 
-    /// How many bytes the request had when it came to the interceptors.
+    /// Returns the encoded size of the request before any interceptor ran.
     pub fn request_len(&self) -> usize {
         self.request_len
     }
@@ -129,7 +131,8 @@ debug_fields!(ClientCall<'_>, |it| {
     nodes: it.nodes,
 });
 
-/// A node's reply or error, or that a one-way request was handed to the transport.
+/// The outcome of a call at one node: a reply, an error, or a one-way request handed to the
+/// transport.
 pub struct NodeOutcome<'a> {
     pub(crate) node: NodeId,
     pub(crate) elapsed: Duration,
@@ -138,24 +141,24 @@ pub struct NodeOutcome<'a> {
 }
 
 impl NodeOutcome<'_> {
-    /// The node.
+    /// Returns the id of the node.
     pub fn node_id(&self) -> NodeId {
         self.node
     }
 
-    /// The time since the call began.
+    /// Returns the time since the call started.
     pub fn elapsed(&self) -> Duration {
         self.elapsed
     }
 
-    /// Why the call failed on the node, if it did, also in the eyes of another interceptor.
+    /// Returns the node's error, or the status with which an interceptor rejected its reply.
     pub fn error(&self) -> Option<&Status> {
         self.rejected
             .as_ref()
             .or(self.result.as_ref().err().copied())
     }
 
-    /// The reply, if there is one and its type is `T`.
+    /// Returns the reply if there is one of type `T`.
     pub fn reply_as<T: Message + 'static>(&self) -> Option<&T> {
         match &self.result {
             Ok(Some(reply)) => (**reply).downcast_ref(),
@@ -163,7 +166,8 @@ impl NodeOutcome<'_> {
         }
     }
 
-    /// The reply, to change it, if there is one and its type is `T`. The quorum function gets what it becomes.
+    /// Returns the reply mutably if there is one of type `T`. The quorum function sees the modified
+    /// reply.
     pub fn reply_as_mut<T: Message + 'static>(&mut self) -> Option<&mut T> {
         match &mut self.result {
             Ok(Some(reply)) => reply.downcast_mut(),
@@ -171,7 +175,7 @@ impl NodeOutcome<'_> {
         }
     }
 
-    /// Makes the call fail on the node, with `status` in place of its reply. Has no effect on an error.
+    /// Replaces the node's reply with the error `status`. Has no effect if the node already failed.
     pub fn reject(&mut self, status: Status) {
         if self.result.is_ok() {
             self.rejected = Some(status);
@@ -189,7 +193,7 @@ debug_fields!(NodeOutcome<'_>, |it| {
 pub(crate) struct ClientInterceptors(Option<Arc<Vec<Arc<dyn ClientInterceptor>>>>);
 
 impl ClientInterceptors {
-    /// Adds an interceptor inside of the others.
+    /// Adds an innermost interceptor.
     pub(crate) fn push(&mut self, interceptor: impl ClientInterceptor) {
         Arc::make_mut(self.0.get_or_insert_default()).push(Arc::new(interceptor));
     }

@@ -10,32 +10,30 @@ use crate::observe::metrics::ClientMeter;
 use crate::rpc::{MessageSize, Side};
 use crate::util::{debug_fields, metadata_keys};
 
-/// What the messages to and from the nodes of one manager have in common.
+/// The message options shared by all nodes of a manager.
 #[derive(Clone)]
 pub(crate) struct MessageOptions {
     /// The metadata of every call.
     pub(crate) metadata: HeaderMap,
-    /// The most bytes of a request's headers, as HTTP/2 counts them.
+    /// The maximum header list size of a request, as defined by HTTP/2.
     pub(crate) max_header_size: usize,
     pub(crate) max_message_size: MessageSize,
-    /// The limit on the replies of one node that a call holds.
+    /// The limit on streamed replies that a call buffers per node.
     pub(crate) reply_limit: ReplyLimit,
-    /// The interval at which nodes are asked to send something on their streams, if any.
+    /// The keepalive interval requested on node streams.
     pub(crate) stream_keep_alive: Option<Duration>,
     pub(crate) send_compressed: Option<CompressionEncoding>,
     pub(crate) accept_compressed: Vec<CompressionEncoding>,
-    /// What is around every call.
     pub(crate) interceptors: ClientInterceptors,
-    /// What measures every call.
     pub(crate) meter: ClientMeter,
 }
 
 impl MessageOptions {
-    /// What most servers accept by default, those of this crate among them.
+    /// The default limit of most gRPC servers, including this crate's.
     pub(crate) const MAX_HEADER_SIZE: usize = 16 * 1024;
     pub(crate) const STREAM_KEEP_ALIVE: Duration = Duration::from_secs(5);
 
-    /// No metadata, and nothing compressed.
+    /// Creates options without metadata or compression.
     pub(crate) fn new(max_message_size: usize) -> Self {
         Self {
             metadata: HeaderMap::new(),
@@ -72,7 +70,7 @@ pub(crate) struct ReplyLimit {
     pub(crate) bytes: usize,
 }
 
-/// The replies of one node that a call holds.
+/// The count and size of the replies that a call buffers for one node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Held {
     replies: usize,
@@ -114,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_has_room_for_so_many_replies_and_bytes_and_for_one_of_any_size() {
+    fn reply_limit_bounds_count_and_bytes_but_admits_one_reply() {
         let limit = ReplyLimit {
             replies: 3,
             bytes: 100,

@@ -1,4 +1,4 @@
-//! Allocates call ids, and tracks the ids of refused one-way calls.
+//! Allocates call ids, and tracks the ids of rejected one-way calls.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,26 +7,26 @@ use crate::client::nested::is_nested;
 use crate::util::Mutex;
 use crate::wire::{CallNumber, StreamNumbers};
 
-/// Numbers the calls and the streams of one manager. Clones count together.
+/// Allocator of one manager's call and stream ids. Clones share the counters.
 ///
-/// A call has the same number on the streams to all nodes, so that its request is encoded once. No number is used again,
-/// so that a late reply is never mistaken for another call's.
+/// A call has the same id at every node, so its request is encoded only once. Ids are never reused,
+/// so a late reply cannot match another call.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Numbers(Arc<Counters>);
 
 #[derive(Debug, Default)]
 struct Counters {
-    /// Whether the calls are those of a server to its clients.
+    /// Whether these are reverse calls, from a server to its clients.
     from_server: bool,
     calls: AtomicU64,
     one_way: AtomicU64,
     streams: StreamNumbers,
-    /// How many messages no call waited for.
+    /// The number of received messages that matched no waiting call.
     ignored: AtomicU64,
 }
 
 impl Numbers {
-    /// Those of a server's calls to its clients.
+    /// Creates the allocator for a server's calls to its clients.
     pub(crate) fn of_server() -> Self {
         Self(Arc::new(Counters {
             from_server: true,
@@ -34,17 +34,14 @@ impl Numbers {
         }))
     }
 
-    /// The number of the next call that waits for replies. The first is 1.
+    /// Allocates the id of a two-way call. Ids start at 1.
     #[inline]
     pub(crate) fn call(&self) -> CallNumber {
         let number = CallNumber::call(self.0.calls.fetch_add(1, Ordering::Relaxed));
-        self.marked(match is_nested() {
-            true => number.nested(),
-            false => number,
-        })
+        self.marked(if is_nested() { number.nested() } else { number })
     }
 
-    /// The number of the next one-way call.
+    /// Allocates the id of a one-way call.
     pub(crate) fn one_way(&self) -> CallNumber {
         self.marked(CallNumber::one_way(
             self.0.one_way.fetch_add(1, Ordering::Relaxed),
@@ -52,57 +49,57 @@ impl Numbers {
     }
 
     fn marked(&self, number: CallNumber) -> CallNumber {
-        match self.0.from_server {
-            true => number.of_server(),
-            false => number,
+        if self.0.from_server {
+            number.of_server()
+        } else {
+            number
         }
     }
 
-    /// How many one-way calls were made. Their indices are below that.
+    /// Returns the number of one-way calls so far, which bounds their indices.
     pub(super) fn one_way_calls(&self) -> u64 {
         self.0.one_way.load(Ordering::Relaxed)
     }
 
-    /// The numbers of the streams.
     pub(super) fn streams(&self) -> &StreamNumbers {
         &self.0.streams
     }
 
-    /// Counts messages that no call waits for.
+    /// Counts received messages that match no waiting call.
     pub(super) fn ignore(&self, messages: u64) {
         self.0.ignored.fetch_add(messages, Ordering::Relaxed);
     }
 
-    /// How many messages no call waited for.
     pub(crate) fn ignored(&self) -> u64 {
         self.0.ignored.load(Ordering::Relaxed)
     }
 
-    /// Whether both are handles to the same numbers.
+    /// Returns `true` if both handles share the same counters.
     pub(crate) fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 }
 
-/// How far behind the latest refusal another one may be: handlers may refuse slightly out of order.
-const WINDOW: u64 = u128::BITS as u64;
+/// The size of the deduplication window. Rejections can arrive slightly out of order.
+const WINDOW_CALLS: u64 = u128::BITS as u64;
 
-/// The one-way calls that a node has refused, for example because a payload did not decode. Each counts once, and only
-/// if it was made, so a node cannot report more errors than it was sent messages.
+/// Deduplicates a node's rejections of one-way calls, so that the node cannot report more errors
+/// than it received messages.
 #[derive(Debug, Default)]
-pub(super) struct Refusals(Mutex<Window>);
+pub(super) struct Rejections(Mutex<Window>);
 
 #[derive(Debug, Default)]
 struct Window {
-    /// The index that follows the latest one.
+    /// One past the highest rejected index.
     next: u64,
-    /// Bit n is set if the index n + 1 before `next` was refused.
+    /// Bit `n` is set if index `next - 1 - n` was rejected.
     refused: u128,
 }
 
-impl Refusals {
-    /// Notes the refusal of the one-way call with this index, of `made` in total. Returns whether it counts.
-    pub(super) fn note(&self, index: u64, made: u64) -> bool {
+impl Rejections {
+    /// Records the rejection of one-way call `index`, out of `made` calls. Returns `false` if it is
+    /// a duplicate, too old, or for a call that was never made.
+    pub(super) fn record(&self, index: u64, made: u64) -> bool {
         if index >= made {
             return false;
         }
@@ -115,7 +112,7 @@ impl Refusals {
             return true;
         }
         let behind = window.next - 1 - index;
-        if behind >= WINDOW || window.refused >> behind & 1 == 1 {
+        if behind >= WINDOW_CALLS || window.refused >> behind & 1 == 1 {
             return false;
         }
         window.refused |= 1 << behind;
@@ -128,20 +125,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_call_that_was_made_counts_once() {
-        let refusals = Refusals::default();
-        let noted = [3, 3, 5, 4, 4, 0, 9, 10].map(|index| refusals.note(index, 10));
+    fn duplicate_and_unknown_rejections_are_ignored() {
+        let rejections = Rejections::default();
+        let noted = [3, 3, 5, 4, 4, 0, 9, 10].map(|index| rejections.record(index, 10));
         assert_eq!(noted, [true, false, true, true, false, true, true, false]);
     }
 
     #[test]
-    fn what_comes_far_behind_does_not_count() {
-        let refusals = Refusals::default();
-        assert!(refusals.note(1000, u64::MAX));
-        assert!(!refusals.note(1000 - WINDOW, u64::MAX));
-        assert!(refusals.note(1001 - WINDOW, u64::MAX));
-        assert!(!refusals.note(1001 - WINDOW, u64::MAX));
-        assert!(refusals.note(1 << 50, u64::MAX));
-        assert!(!refusals.note(1000, u64::MAX));
+    fn rejections_behind_the_window_are_ignored() {
+        let rejections = Rejections::default();
+        assert!(rejections.record(1000, u64::MAX));
+        assert!(!rejections.record(1000 - WINDOW_CALLS, u64::MAX));
+        assert!(rejections.record(1001 - WINDOW_CALLS, u64::MAX));
+        assert!(!rejections.record(1001 - WINDOW_CALLS, u64::MAX));
+        assert!(rejections.record(1 << 50, u64::MAX));
+        assert!(!rejections.record(1000, u64::MAX));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::task::{Context, Poll, Waker};
 
-use super::unacked::Unread;
+use super::unacked::Unacked;
 use crate::wire::{FOLLOWS, Head, QueueState};
 
 /// A stream that takes no new requests. It stays open until its calls have ended, so that they can be cancelled.
@@ -10,7 +10,7 @@ use crate::wire::{FOLLOWS, Head, QueueState};
 pub(super) struct DrainingStream {
     /// Holds control messages only.
     pub(super) queue: QueueState,
-    pub(super) unread: Unread,
+    pub(super) unacked: Unacked,
     /// The number of unanswered requests.
     in_flight: usize,
     /// The task that closes the stream once it is idle.
@@ -19,7 +19,7 @@ pub(super) struct DrainingStream {
 
 impl DrainingStream {
     /// Starts to drain the stream of `queue`, and tells the server that no more requests follow on it.
-    pub(super) fn new(mut queue: QueueState, unread: Unread, in_flight: usize) -> Self {
+    pub(super) fn new(mut queue: QueueState, unacked: Unacked, in_flight: usize) -> Self {
         let last_request = Head {
             entry: Some((FOLLOWS, "")),
             ..Head::default()
@@ -30,7 +30,7 @@ impl DrainingStream {
         }
         Self {
             queue,
-            unread,
+            unacked,
             in_flight,
             closer: None,
         }
@@ -47,7 +47,7 @@ impl DrainingStream {
     /// Ends the stream's request body. Returns how many one-way messages may be lost.
     pub(super) fn end(mut self) -> u64 {
         self.queue.close();
-        self.unread.end_stream()
+        self.unacked.end_stream()
     }
 
     /// Returns `Ready` when no request is in flight.

@@ -11,14 +11,14 @@ use tokio::task::yield_now;
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::call_ids::{Numbers, Refusals};
-use super::head_of_line::HeldTurn;
+use super::call_ids::{Numbers, Rejections};
+use super::head_of_line::BlockedNotice;
 use super::open::{Carrier, OpenedStream, Opener};
 use super::reader::Reader;
-use super::reconnect::{Ending, Failures, Lesson};
+use super::reconnect::{BackoffAction, Failures, StreamEnd};
 use super::reverse::{ReverseCalls, ReverseService};
-use super::shared_state::SharedPipeline;
-use super::state::{Answer, Arrival, Broken, IsFirst, Pipeline, Request};
+use super::shared_state::SharedState;
+use super::state::{Answer, Arrival, Interrupted, NeedsOpen, Request, StreamState};
 use crate::client::node_state::NodeInfo;
 use crate::net::channel::Link;
 use crate::net::dial::Backoff;
@@ -31,34 +31,34 @@ use crate::wire::{
     StreamNumber,
 };
 
-/// How long a node may go on to make calls on a stream that has retired: until it has the next one, and until its last call has
-/// arrived.
-const HANDOVER: Duration = Duration::from_secs(1);
+/// How long reverse calls are still accepted on a draining stream. The node needs time to switch to
+/// the next stream, and its last call may still be in transit.
+const REVERSE_HANDOVER_TIME: Duration = Duration::from_secs(1);
 
-/// How long a node may have a stream without an answer before it counts as connected.
-const UNANSWERED: Duration = Duration::from_millis(250);
+/// The time after which a stream without response headers counts as connected.
+const ASSUME_ACCEPTED_AFTER: Duration = Duration::from_millis(250);
 
-/// Opens the streams to one node, delivers the messages that arrive on them, and fails the calls on one that broke.
+/// Opens the streams to one node, delivers their replies, and fails their calls when they break.
 pub(super) struct Driver {
     pub(super) info: Arc<NodeInfo>,
     pub(super) numbers: Numbers,
-    pub(super) pipeline: Arc<SharedPipeline>,
+    pub(super) state: Arc<SharedState>,
     pub(super) failures: Failures,
-    pub(super) held_turn: HeldTurn,
+    pub(super) blocked: BlockedNotice,
     pub(super) opener: Opener,
-    refusals: Refusals,
-    /// Notified when a decided call has a deadline before the one that is waited for.
+    rejections: Rejections,
+    /// Notified when a new straggler expires before the current timer.
     pub(super) earlier: Notify,
-    /// What serves the node's own calls, and how many may wait for it. `None` if it may make none.
+    /// The service and queue capacity for reverse calls, if this client accepts them.
     reverse: Option<(ReverseService, Capacity)>,
     /// Notified when a stream has ended.
     ended: Notify,
     /// Notified when a draining stream has ended.
     pub(super) drained: Notify,
-    /// Notified when the node has moved: streams to where it was are of no use, and failures there say nothing.
+    /// Notified when the node's address changes, which invalidates its streams and back-off.
     pub(super) moved: Notify,
-    /// Notified when the next stream may be opened sooner than the back-off said.
-    pub(super) hurried: Notify,
+    /// Notified when the back-off is cut short.
+    pub(super) backoff_skipped: Notify,
 }
 
 impl Driver {
@@ -66,7 +66,7 @@ impl Driver {
     pub(super) fn new(
         info: Arc<NodeInfo>,
         link: Link,
-        carrier: Option<Carrier>,
+        reverse_stream: Option<Carrier>,
         numbers: Numbers,
         options: StreamOptions,
     ) -> Self {
@@ -77,40 +77,39 @@ impl Driver {
             reverse,
         } = options;
         Self {
-            opener: Opener::new(link, carrier, Arc::clone(&info.messages)),
+            opener: Opener::new(link, reverse_stream, Arc::clone(&info.messages)),
             reverse: reverse.map(|service| (service, queue)),
             info,
-            pipeline: Arc::new(SharedPipeline::new(Pipeline::new(
+            state: Arc::new(SharedState::new(StreamState::new(
                 queue,
                 stragglers,
                 numbers.streams().next(),
             ))),
             numbers,
             failures: Failures::new(backoff),
-            held_turn: HeldTurn::default(),
-            refusals: Refusals::default(),
+            blocked: BlockedNotice::default(),
+            rejections: Rejections::default(),
             earlier: Notify::new(),
             ended: Notify::new(),
             drained: Notify::new(),
             moved: Notify::new(),
-            hurried: Notify::new(),
+            backoff_skipped: Notify::new(),
         }
     }
 
-    /// Starts a task that runs a stream, if there is a first message for it.
-    pub(super) fn run_if(self: &Arc<Self>, is_first: IsFirst) {
-        if is_first.0 {
+    /// Spawns the task of the current stream if `needs_open` is set.
+    pub(super) fn open_if(self: &Arc<Self>, needs_open: NeedsOpen) {
+        if needs_open.0 {
             let task = StreamTask {
                 driver: Arc::clone(self),
-                stream: self.pipeline.lock().queue().stream(),
+                stream: self.state.lock().queue().stream(),
                 has_ended: false,
             };
             self.info.tasks.spawn(task.run());
         }
     }
 
-    /// Opens a stream as soon as the back-off allows, and another one whenever it has ended. Returns when the queue is
-    /// closed.
+    /// Reopens the stream, with back-off, whenever it ends. Returns once the queue is closed.
     pub(super) async fn keep_open(self: &Arc<Self>) {
         loop {
             let wait = async {
@@ -121,101 +120,102 @@ impl Driver {
                 biased;
                 () = wait => {}
                 () = self.moved.notified() => continue,
-                () = self.hurried.notified() => continue,
+                () = self.backoff_skipped.notified() => continue,
             }
-            let Some(is_first) = self.pipeline.lock().begin() else {
+            let Some(needs_open) = self.state.lock().begin() else {
                 return;
             };
-            self.run_if(is_first);
+            self.open_if(needs_open);
             self.ended.notified().await;
-            // On a runtime that is ending, each stream ends at once, and nothing above would wait.
+            // During runtime shutdown every stream ends immediately, so nothing above yields.
             yield_now().await;
         }
     }
 
     /// Runs one stream, until it ends or the node moves.
-    async fn run_until_moved(self: &Arc<Self>, stream: StreamNumber) -> Ending {
+    async fn run_until_moved(self: &Arc<Self>, stream: StreamNumber) -> StreamEnd {
         let mut moved = pin!(Seldom::new(self.moved.notified()));
         let mut run = pin!(self.run(stream));
         poll_fn(|cx| match moved.as_mut().poll(cx) {
             Poll::Ready(()) => {
                 let status = Status::unavailable("the node has been given another address");
-                Poll::Ready(Ending::new(status, Lesson::None))
+                Poll::Ready(StreamEnd::new(status, BackoffAction::None))
             }
             Poll::Pending => run.as_mut().poll(cx),
         })
         .await
     }
 
-    /// Withdraws a call from the node. Returns whether the node had yet to answer it.
+    /// Cancels a call at the node. Returns `true` if it was still unanswered.
     pub(super) fn cancel(&self, number: CallNumber) -> bool {
-        let request = self.pipeline.lock().cancel(number);
+        let request = self.state.lock().cancel(number);
         request.is_some()
     }
 
-    /// Fails decided calls at their deadlines, and withdraws them from the node, until none is left that has one.
-    pub(super) async fn fail_late_stragglers(&self) {
+    /// Cancels and reports stragglers as they expire. Returns when no straggler has a deadline.
+    pub(super) async fn expire_stragglers(&self) {
         loop {
-            let Some(alarm) = self.pipeline.lock().stragglers().alarm else {
+            let Some(timer) = self.state.lock().stragglers().timer else {
                 return;
             };
             tokio::select! {
                 biased;
-                () = tokio::time::sleep_until(alarm) => {}
+                () = tokio::time::sleep_until(timer) => {}
                 () = self.earlier.notified() => continue,
             }
-            let late = self.pipeline.lock().expire(Instant::now());
+            let late = self.state.lock().expire(Instant::now());
             for request in late {
-                self.info.fail(request.made(), Deadline::exceeded());
+                self.info.fail(request.started(), Deadline::exceeded());
             }
         }
     }
 
     /// Opens `stream`, and delivers the messages on it until it ends.
-    async fn run(self: &Arc<Self>, stream: StreamNumber) -> Ending {
-        let follows = self.pipeline.lock().has_retired();
-        let retired = self.opener.retired();
+    async fn run(self: &Arc<Self>, stream: StreamNumber) -> StreamEnd {
+        let follows = self.state.lock().has_draining();
+        let goaway = self.opener.retired();
         let start = Instant::now();
-        let body = QueueBody::new(Arc::clone(&self.pipeline), stream);
+        let body = QueueBody::new(Arc::clone(&self.state), stream);
         let (mut reverse, replies) = self.reverse_calls().unzip();
         let mut opening = pin!(self.opener.open(body, replies, stream, follows));
-        let (opened, is_noted) = tokio::select! {
+        let (opened, is_recorded) = tokio::select! {
             biased;
             opened = &mut opening => (opened, false),
-            () = self.until_taken() => {
+            () = self.assume_accepted() => {
                 self.info.connection.open();
                 (opening.await, true)
             }
         };
         let OpenedStream {
             messages,
-            silence,
+            keepalive,
             server,
             is_extended,
             may_be_followed,
         } = match opened {
             Ok(opened) => opened,
-            Err(ending) => return ending,
+            Err(end) => return end,
         };
         if let Some(reverse) = &mut reverse {
-            reverse.agree(is_extended);
+            reverse.set_extended(is_extended);
         }
         let opened = {
-            let mut pipeline = self.pipeline.lock();
-            pipeline.open(is_extended);
-            pipeline.queue().opened().unwrap_or(start)
+            let mut state = self.state.lock();
+            state.open(is_extended);
+            state.queue().opened().unwrap_or(start)
         };
         self.info.observations.open(opened - start);
-        if !is_noted {
+        if !is_recorded {
             self.info.connection.open();
         }
         let reverse = reverse.map(Arc::new);
-        let _retiring = may_be_followed.then(|| self.retire_when(retired, stream, reverse.clone()));
+        let _drain_task =
+            may_be_followed.then(|| self.drain_on_goaway(goaway, stream, reverse.clone()));
         let reader = Reader {
             driver: self,
             stream,
             messages,
-            silence,
+            keepalive,
             server,
             opened,
             reverse,
@@ -225,51 +225,52 @@ impl Driver {
         reader.read().await
     }
 
-    /// Waits until the node has had the stream for a while. Servers in Go have taken it then, and answer with their first
-    /// message. Those that have promised to send something answer at once, or hang.
-    async fn until_taken(&self) {
-        if self.opener.expects_an_answer() {
+    /// Waits until the stream has been open long enough to assume that the node accepted it. Go
+    /// servers send response headers only with their first reply. Never completes for a node that
+    /// supports keepalives, since that sends headers immediately.
+    async fn assume_accepted(&self) {
+        if self.opener.sends_headers_early() {
             std::future::pending().await
         }
         let is_taken = || {
-            let opened = self.pipeline.lock().queue().opened();
-            opened.is_some_and(|opened| opened.elapsed() >= UNANSWERED)
+            let opened = self.state.lock().queue().opened();
+            opened.is_some_and(|opened| opened.elapsed() >= ASSUME_ACCEPTED_AFTER)
         };
         while !is_taken() {
-            tokio::time::sleep(UNANSWERED).await;
+            tokio::time::sleep(ASSUME_ACCEPTED_AFTER).await;
         }
     }
 
-    /// Opens the next stream once the connection of `stream` is `retired`. New calls go there. `stream` is
-    /// half-closed when its calls have ended in both directions.
-    fn retire_when(
+    /// Opens the next stream for new calls when `goaway` completes. Half-closes `stream` once its
+    /// calls have ended in both directions.
+    fn drain_on_goaway(
         self: &Arc<Self>,
-        retired: impl Future<Output = ()> + Send + 'static,
+        goaway: impl Future<Output = ()> + Send + 'static,
         stream: StreamNumber,
         reverse: Option<Arc<ReverseCalls>>,
     ) -> AbortOnDrop {
         let driver = Arc::clone(self);
         AbortOnDrop(self.info.tasks.spawn(async move {
-            retired.await;
+            goaway.await;
             let next = driver.numbers.streams().next();
-            let is_first = driver.pipeline.lock().retire(stream, next);
-            driver.run_if(is_first);
-            poll_fn(|cx| match driver.pipeline.lock().draining(stream) {
+            let needs_open = driver.state.lock().start_drain(stream, next);
+            driver.open_if(needs_open);
+            poll_fn(|cx| match driver.state.lock().draining(stream) {
                 Some(draining) => draining.poll_idle(cx),
                 None => Poll::Ready(()),
             })
             .await;
             if let Some(reverse) = reverse {
-                tokio::time::sleep(HANDOVER).await;
+                tokio::time::sleep(REVERSE_HANDOVER_TIME).await;
                 reverse.drain().await;
             }
-            if let Some(draining) = driver.pipeline.lock().draining(stream) {
+            if let Some(draining) = driver.state.lock().draining(stream) {
                 draining.queue.close();
             }
         }))
     }
 
-    /// The calls that the node may make on the next stream, and the replies to them.
+    /// Creates the reverse call state of a new stream, and the body that carries the replies.
     fn reverse_calls(&self) -> Option<(ReverseCalls, ReverseBody)> {
         let (service, capacity) = self.reverse.clone()?;
         let (sender, replies) = ReverseBody::new();
@@ -277,8 +278,8 @@ impl Driver {
         Some((ReverseCalls::new(service, node, capacity, sender), replies))
     }
 
-    /// Delivers a message of the node to its call, or observes it if no call waits for it. Adds the caller to wake to
-    /// `woken`.
+    /// Delivers a message to its call, or records it if no call is waiting. Adds the caller's waker
+    /// to `woken`.
     #[inline]
     pub(super) fn deliver(
         &self,
@@ -286,7 +287,7 @@ impl Driver {
         arrival: &Arrival,
         woken: &mut Vec<Waker>,
     ) {
-        let answer = self.pipeline.lock().answer(message, arrival, woken);
+        let answer = self.state.lock().answer(message, arrival, woken);
         match answer {
             Answer::Only(request) => {
                 if let Some(latency) = request.answer(message, arrival, woken) {
@@ -299,11 +300,11 @@ impl Driver {
         }
     }
 
-    /// Records the answer to a call that was decided before.
+    /// Records the outcome of a straggler.
     fn observe_late(&self, request: &Request, message: &StreamMessage<'_>, arrival: &Arrival) {
         if let Some(status) = message.failure() {
-            self.info.fail(request.made(), status);
-        } else if let Some(latency) = arrival.measured(request.made()) {
+            self.info.fail(request.started(), status);
+        } else if let Some(latency) = arrival.measured(request.started()) {
             if !request.streams_replies() {
                 self.info.observations.measure(latency);
             }
@@ -311,61 +312,62 @@ impl Driver {
         }
     }
 
-    /// Handles a message that answers no request in flight: one of the protocol itself, or the refusal of a one-way call.
+    /// Handles a message that matches no request: a control message, or the rejection of a one-way
+    /// call.
     #[cold]
     fn observe_unexpected(&self, message: &StreamMessage<'_>, arrival: &Arrival) {
         if message.has(KEEP_ALIVE) {
             return;
         }
-        if let Some(holder) = message.entries().value_of(HELD_TURN) {
-            self.held_turn.note(holder, arrival.at);
+        if let Some(blocker) = message.entries().value_of(HELD_TURN) {
+            self.blocked.record(blocker, arrival.at);
             return;
         }
         self.numbers.ignore(1);
         let number = CallNumber::received(message.number());
         if let Some(index) = number.and_then(CallNumber::one_way_index)
             && let Some(status) = message.failure()
-            && self.refusals.note(index, self.numbers.one_way_calls())
+            && self.rejections.record(index, self.numbers.one_way_calls())
         {
             self.info.fail(arrival.at, status);
         }
     }
 
     /// Fails the calls on `stream`, which has ended. Messages enqueued from now on are for the next stream.
-    fn break_off(self: &Arc<Self>, ending: &Ending, stream: StreamNumber) {
-        // What becomes of a stream that was retired says nothing about the one that followed it.
-        let is_current = self.pipeline.lock().queue().stream() == stream;
+    fn fail_stream(self: &Arc<Self>, end: &StreamEnd, stream: StreamNumber) {
+        // The end of a draining stream does not affect back-off or connectivity.
+        let is_current = self.state.lock().queue().stream() == stream;
         if is_current {
-            let is_reported = self.failures.learn(ending);
-            let reason = bounded(self.info.explain(ending.status.clone()));
+            let is_reported = self.failures.record(end);
+            let reason = bounded(self.info.explain(end.status.clone()));
             if is_reported {
                 let own = claimed_id(&self.info.messages.metadata).ok().flatten();
                 telemetry::claimed_again(own.map(NodeId::new), reason.message());
             }
             self.info.connection.fail(&reason);
         }
-        let Broken {
+        let Interrupted {
             requests,
-            receipts,
+            notifiers,
             one_way,
-            is_first,
+            needs_open,
         } = self
-            .pipeline
+            .state
             .lock()
-            .break_off(stream, self.numbers.streams().next());
-        for receipt in receipts {
-            receipt.sign(Err(ending.status.clone()));
+            .fail_stream(stream, self.numbers.streams().next());
+        for notifier in notifiers {
+            notifier.sign(Err(end.status.clone()));
         }
         if one_way > 0 {
-            self.info.report_loss(one_way as usize, &ending.status);
+            self.info.report_loss(one_way as usize, &end.status);
         }
         for request in requests {
-            match request.fail(&ending.status) {
+            match request.fail(&end.status) {
                 Ok(reader) => reader.into_iter().for_each(Waker::wake),
-                Err(decided) => drop(self.info.fail(decided.made(), ending.status.clone())),
+                Err(decided) => drop(self.info.fail(decided.started(), end.status.clone())),
             }
         }
-        self.run_if(is_first);
+        self.open_if(needs_open);
         if is_current {
             self.ended.notify_one();
         } else {
@@ -383,12 +385,12 @@ struct StreamTask {
 
 impl StreamTask {
     async fn run(mut self) {
-        let ending = match self.driver.failures.check() {
+        let end = match self.driver.failures.check() {
             Ok(()) => self.driver.run_until_moved(self.stream).await,
-            Err(status) => Ending::new(status, Lesson::None),
+            Err(status) => StreamEnd::new(status, BackoffAction::None),
         };
         self.has_ended = true;
-        self.driver.break_off(&ending, self.stream);
+        self.driver.fail_stream(&end, self.stream);
     }
 }
 
@@ -397,27 +399,26 @@ impl Drop for StreamTask {
         if !self.has_ended {
             // The manager was closed, or its runtime ended.
             let status = Status::unavailable("the manager is closed");
-            let ending = Ending::new(status, Lesson::None);
-            self.driver.break_off(&ending, self.stream);
+            let end = StreamEnd::new(status, BackoffAction::None);
+            self.driver.fail_stream(&end, self.stream);
         }
     }
 }
 
 impl Drop for Driver {
     fn drop(&mut self) {
-        // The node is gone, and its manager still counts them.
-        self.numbers.ignore(self.pipeline.lock().late());
+        // The manager's count must outlive the node.
+        self.numbers.ignore(self.state.lock().late());
     }
 }
 
 /// The options of the stream to one node.
 #[derive(Clone, Debug)]
 pub(crate) struct StreamOptions {
-    /// How much the queue holds.
     pub(crate) queue: Capacity,
-    /// How many decided calls may go on.
+    /// The maximum number of stragglers.
     pub(crate) stragglers: usize,
     pub(crate) backoff: Backoff,
-    /// What serves the calls that the nodes make to this client. `None` if it accepts none.
+    /// The service for reverse calls, if this client accepts them.
     pub(crate) reverse: Option<ReverseService>,
 }

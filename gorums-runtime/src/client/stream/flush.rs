@@ -19,10 +19,10 @@ impl Driver {
     /// Waits until the node has confirmed all one-way messages, or cannot do so.
     pub(super) async fn flush(self: &Arc<Self>) {
         // A barrier confirms nothing if GOAWAY moves it to the next stream.
-        while self.pipeline.lock().unconfirmed() > 0 && self.barrier().await.is_ok() {}
+        while self.state.lock().unconfirmed() > 0 && self.barrier().await.is_ok() {}
         loop {
             let drained = self.drained.notified();
-            if self.pipeline.lock().unconfirmed_on_draining() == 0 {
+            if self.state.lock().unconfirmed_on_draining() == 0 {
                 return;
             }
             drained.await;
@@ -37,12 +37,12 @@ impl Driver {
             ..Head::default()
         }
         .alone()?;
-        let (inbox, mut mail) = Inbox::new(&FLUSH, 1, ReplyLimit::default());
-        let sender = Sender::Call(number, Request::new(&inbox, 0, Instant::now(), false));
-        let is_first = self.pipeline.lock().send_barrier(frame, sender);
-        self.run_if(is_first);
-        poll_fn(|cx| inbox.poll_take(&mut mail, cx)).await;
-        match mail.next() {
+        let (channel, mut batch) = Inbox::new(&FLUSH, 1, ReplyLimit::default());
+        let origin = Sender::Call(number, Request::new(&channel, 0, Instant::now(), false));
+        let needs_open = self.state.lock().send_barrier(frame, origin);
+        self.open_if(needs_open);
+        poll_fn(|cx| channel.poll_take(&mut batch, cx)).await;
+        match batch.next() {
             // Servers that do not know the method reject it in order, which is just as good.
             Some((_, Event::Failed(status))) if status.code() != Code::Unimplemented => Err(status),
             _ => Ok(()),

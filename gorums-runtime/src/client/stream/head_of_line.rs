@@ -1,32 +1,31 @@
-//! What a node has said about who keeps its calls waiting.
+//! Head-of-line blocking notices from a node, used to explain timeouts.
 
 use tokio::time::Instant;
 
 use crate::util::Mutex;
 
-/// How many bytes of a method's name are kept.
-const LONGEST: usize = 256;
+const MAX_METHOD_NAME_BYTES: usize = 256;
 
-/// The call whose handler keeps its turn at a node, as the node said last.
+/// The node's latest notice that a handler is blocking later requests.
 #[derive(Debug, Default)]
-pub(super) struct HeldTurn(Mutex<Option<Holder>>);
+pub(super) struct BlockedNotice(Mutex<Option<Blocker>>);
 
-/// A call that has its turn.
+/// A call whose handler holds the stream's dispatch slot.
 #[derive(Clone, Debug)]
-pub(super) struct Holder {
+pub(super) struct Blocker {
     pub(super) number: u64,
-    /// Its service and method.
+    /// The service and method name.
     pub(super) method: Box<str>,
-    /// The node's limit on the handlers of a stream, if that keeps others waiting and not this call.
+    /// The node's per-stream handler limit, if the limit rather than this call blocks the stream.
     pub(super) limit: Option<u64>,
-    /// When the node said so.
+    /// When the notice arrived.
     at: Instant,
 }
 
-impl HeldTurn {
-    /// Notes what the node says at `at`: a number, a space, and a service and a method. If it is not that call but the limit
-    /// on handlers that keeps others waiting, another space and the limit follow.
-    pub(super) fn note(&self, value: &str, at: Instant) {
+impl BlockedNotice {
+    /// Records a notice of the form `<call id> <method> [<handler limit>]`. Ignores malformed
+    /// notices.
+    pub(super) fn record(&self, value: &str, at: Instant) {
         let Some((number, method)) = value.split_once(' ') else {
             return;
         };
@@ -37,9 +36,10 @@ impl HeldTurn {
         let limited = limited.and_then(|(method, limit)| Some((method, limit.parse().ok()?)));
         let (method, limit) =
             limited.map_or((method, None), |(method, limit)| (method, Some(limit)));
-        let is_name = method.len() <= LONGEST && method.bytes().all(|byte| byte.is_ascii_graphic());
+        let is_name = method.len() <= MAX_METHOD_NAME_BYTES
+            && method.bytes().all(|byte| byte.is_ascii_graphic());
         let method = if is_name { method } else { "a method" };
-        *self.0.lock() = Some(Holder {
+        *self.0.lock() = Some(Blocker {
             number,
             method: method.into(),
             limit,
@@ -47,9 +47,9 @@ impl HeldTurn {
         });
     }
 
-    /// The call that keeps others waiting, if the node has said so since `sent`.
-    pub(super) fn since(&self, sent: Instant) -> Option<Holder> {
-        self.0.lock().clone().filter(|holder| holder.at >= sent)
+    /// Returns the blocking call if its notice arrived at or after `sent`.
+    pub(super) fn since(&self, sent: Instant) -> Option<Blocker> {
+        self.0.lock().clone().filter(|blocker| blocker.at >= sent)
     }
 }
 
@@ -57,39 +57,41 @@ impl HeldTurn {
 mod tests {
     use super::*;
 
-    /// What the node has said since `sent`.
-    fn said(held: &HeldTurn, sent: Instant) -> Option<(u64, String, Option<u64>)> {
-        let holder = held.since(sent)?;
-        Some((holder.number, holder.method.into(), holder.limit))
+    fn notice(held: &BlockedNotice, sent: Instant) -> Option<(u64, String, Option<u64>)> {
+        let blocker = held.since(sent)?;
+        Some((blocker.number, blocker.method.into(), blocker.limit))
     }
 
     #[test]
-    fn what_a_node_says_concerns_the_calls_that_were_sent_before() {
-        let held = HeldTurn::default();
+    fn notice_applies_only_to_earlier_calls() {
+        let held = BlockedNotice::default();
         let sent = Instant::now();
-        assert_eq!(said(&held, sent), None);
-        held.note("1 a.B/C", sent);
-        assert_eq!(said(&held, sent), Some((1, "a.B/C".to_owned(), None)));
-        held.note("2 a.B/C 1024", sent);
-        assert_eq!(said(&held, sent), Some((2, "a.B/C".to_owned(), Some(1024))));
+        assert_eq!(notice(&held, sent), None);
+        held.record("1 a.B/C", sent);
+        assert_eq!(notice(&held, sent), Some((1, "a.B/C".to_owned(), None)));
+        held.record("2 a.B/C 1024", sent);
+        assert_eq!(
+            notice(&held, sent),
+            Some((2, "a.B/C".to_owned(), Some(1024)))
+        );
         let later = sent + std::time::Duration::from_secs(1);
-        assert_eq!(said(&held, later), None);
+        assert_eq!(notice(&held, later), None);
     }
 
     #[test]
-    fn what_is_malformed_or_too_long_is_not_repeated() {
-        let held = HeldTurn::default();
+    fn malformed_notices_are_ignored_or_sanitized() {
+        let held = BlockedNotice::default();
         let sent = Instant::now();
         for malformed in ["", "1", "x a.B/C", "-1 a.B/C"] {
-            held.note(malformed, sent);
-            assert_eq!(said(&held, sent), None, "{malformed}");
+            held.record(malformed, sent);
+            assert_eq!(notice(&held, sent), None, "{malformed}");
         }
         for strange in [
-            format!("1 {}", "x".repeat(LONGEST + 1)),
+            format!("1 {}", "x".repeat(MAX_METHOD_NAME_BYTES + 1)),
             "1 a\nb".to_owned(),
         ] {
-            held.note(&strange, sent);
-            assert_eq!(said(&held, sent), Some((1, "a method".to_owned(), None)));
+            held.record(&strange, sent);
+            assert_eq!(notice(&held, sent), Some((1, "a method".to_owned(), None)));
         }
     }
 }

@@ -31,9 +31,9 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use self::driver::Driver;
-use self::head_of_line::Holder;
+use self::head_of_line::Blocker;
 use self::state::Arrival;
-use self::stragglers::Alarm;
+use self::stragglers::TimerChange;
 use crate::client::nested::KeptTurn;
 use crate::client::node_state::NodeInfo;
 use crate::net::channel::Link;
@@ -42,27 +42,33 @@ use crate::wire::{CallNumber, Frame, StreamMessage};
 
 /// The node stream to one node.
 ///
-/// The first message opens it, and it stays open. After it broke, the next message opens another one.
+/// The first message opens the stream. If it breaks, the next message opens a new one.
 pub(crate) struct NodeStream(Arc<Driver>);
 
 impl NodeStream {
-    /// The stream to the node of `info`, for calls with `numbers`: over `link`, or on the `carrier` if the node is a
-    /// client of this process.
+    /// Creates an unopened stream. If the node is a client of this process, requests travel on its
+    /// reverse stream instead of a dialed connection.
     pub(crate) fn new(
         info: Arc<NodeInfo>,
         link: Link,
-        carrier: Option<Carrier>,
+        reverse_stream: Option<Carrier>,
         numbers: Numbers,
         options: StreamOptions,
     ) -> Self {
-        Self(Arc::new(Driver::new(info, link, carrier, numbers, options)))
+        Self(Arc::new(Driver::new(
+            info,
+            link,
+            reverse_stream,
+            numbers,
+            options,
+        )))
     }
 
-    /// Delivers a reply that arrived on the carrier.
+    /// Delivers a reply that arrived on the reverse stream.
     pub(crate) fn deliver(&self, reply: StreamMessage<'_>) {
         let at = Instant::now();
         let arrival = Arrival {
-            opened: self.0.pipeline.lock().queue().opened().unwrap_or(at),
+            opened: self.0.state.lock().queue().opened().unwrap_or(at),
             at,
             is_measured: true,
             server: None,
@@ -72,22 +78,22 @@ impl NodeStream {
         woken.into_iter().for_each(Waker::wake);
     }
 
-    /// The numbers of the calls to this node and to the others of its manager.
+    /// Returns the call id allocator of the node's manager.
     pub(crate) fn numbers(&self) -> &Numbers {
         &self.0.numbers
     }
 
-    /// Adds the calls that wait for the node's answer to `waiting`.
+    /// Adds the ids of the calls awaiting a reply to `waiting`.
     pub(crate) fn add_waiting(&self, waiting: &mut impl Extend<CallNumber>) {
-        waiting.extend(self.0.pipeline.lock().waiting());
+        waiting.extend(self.0.state.lock().waiting());
     }
 
-    /// How many answers of the node came after their calls were decided.
+    /// Returns the number of replies that arrived after their calls were decided.
     pub(crate) fn late_answers(&self) -> u64 {
-        self.0.pipeline.lock().late()
+        self.0.state.lock().late()
     }
 
-    /// Opens the stream, and opens it again whenever it has ended, until the node's background work ends.
+    /// Keeps the stream open, reconnecting as needed, until the node is closed.
     pub(crate) fn keep_open(&self) {
         let driver = Arc::clone(&self.0);
         let tasks = &self.0.info.tasks;
@@ -98,50 +104,51 @@ impl NodeStream {
     ///
     /// # Errors
     ///
-    /// When the queue is full, or the stream could not be opened and the back-off has not passed.
+    /// Fails if the queue is full, or during the back-off after a failure to open the stream.
     #[inline]
-    pub(crate) fn send(&self, frame: &Frame, sender: Sender) -> Result<(), Status> {
+    pub(crate) fn send(&self, frame: &Frame, origin: Sender) -> Result<(), Status> {
         self.0.failures.check()?;
-        let sent = self.0.pipeline.send(frame, sender);
-        let is_first = sent.map_err(|_| {
+        let sent = self.0.state.send(frame, origin);
+        let needs_open = sent.map_err(|_| {
             Status::resource_exhausted(
-                "the queue of the node's stream is full; the node does not read, or not fast enough",
+                "the queue of the node's stream is full; the node is not reading fast enough (queue_limit)",
             )
         })?;
-        self.0.run_if(is_first);
+        self.0.open_if(needs_open);
         Ok(())
     }
 
-    /// Enqueues a message, or lets it wait for room. Returns whether there was room at once.
+    /// Enqueues a message, or parks it until the queue has capacity. Returns `true` if it was
+    /// enqueued immediately.
     ///
     /// # Errors
     ///
-    /// When the stream could not be opened and the back-off has not passed.
-    pub(crate) fn send_or_wait(&self, frame: Frame, sender: Sender) -> Result<bool, Status> {
+    /// Fails during the back-off after a failure to open the stream.
+    pub(crate) fn send_or_wait(&self, frame: Frame, origin: Sender) -> Result<bool, Status> {
         self.0.failures.check()?;
-        let sent = self.0.pipeline.send(&frame, sender);
-        let had_room = sent.is_ok();
-        let wait = |sender| self.0.pipeline.lock().stand_in_line(frame, sender);
-        self.0.run_if(sent.unwrap_or_else(wait));
-        Ok(had_room)
+        let sent = self.0.state.send(&frame, origin);
+        let had_capacity = sent.is_ok();
+        let wait = |origin| self.0.state.lock().park(frame, origin);
+        self.0.open_if(sent.unwrap_or_else(wait));
+        Ok(had_capacity)
     }
 
-    /// How many messages wait to be sent, and how many bytes these have.
+    /// Returns the number of queued messages and their size in bytes.
     #[cfg(feature = "metrics")]
     pub(crate) fn depth(&self) -> (usize, usize) {
-        let pipeline = self.0.pipeline.lock();
-        (pipeline.queue().len(), pipeline.queue().bytes())
+        let state = self.0.state.lock();
+        (state.queue().len(), state.queue().bytes())
     }
 
-    /// How many decided calls go on at the node.
+    /// Returns the number of stragglers.
     #[cfg(feature = "metrics")]
     pub(crate) fn stragglers(&self) -> usize {
-        self.0.pipeline.lock().stragglers().len()
+        self.0.state.lock().stragglers().len()
     }
 
     /// Makes the node's shutdown wait for the calls in flight.
     pub(crate) fn track_calls(&self) {
-        self.0.pipeline.lock().track_calls(&self.0.info.drain.calls);
+        self.0.state.lock().track_calls(&self.0.info.drain.calls);
     }
 
     /// Waits until the node has confirmed all one-way messages, or cannot do so.
@@ -151,83 +158,84 @@ impl NodeStream {
 
     /// Returns the number of one-way messages that the node has not confirmed.
     pub(crate) fn unconfirmed(&self) -> usize {
-        let pipeline = self.0.pipeline.lock();
-        pipeline.unconfirmed() + pipeline.unconfirmed_on_draining()
+        let state = self.0.state.lock();
+        state.unconfirmed() + state.unconfirmed_on_draining()
     }
 
-    /// Removes the one-way message with this number, unless it was sent.
+    /// Removes a one-way message that has not been sent yet.
     pub(crate) fn withdraw(&self, number: CallNumber) {
-        self.0.pipeline.lock().withdraw(number);
+        self.0.state.lock().withdraw(number);
     }
 
-    /// The status of the call `number`, sent at `sent`, which the node has not answered by its deadline.
+    /// Returns the timeout error of a call sent at `sent`. It names the cause if the node reported
+    /// head-of-line blocking.
     pub(crate) fn late(&self, number: CallNumber, sent: Instant) -> Status {
-        let Some(holder) = self.0.held_turn.since(sent) else {
+        let Some(blocker) = self.0.blocked.since(sent) else {
             return Deadline::exceeded();
         };
-        let is_ahead = holder.number != number.get();
+        let is_ahead = blocker.number != number.get();
         let exceeded = Deadline::exceeded();
         let late = exceeded.message();
-        Status::deadline_exceeded(match holder.limit {
+        Status::deadline_exceeded(match blocker.limit {
             Some(limit) if is_ahead => format!(
-                "{late}: {limit} handlers of earlier calls ran at the node, its limit for one stream; make fewer calls at once, or raise StreamLimits::handlers there"
+                "{late}: the node reached its limit of {limit} handlers per stream; make fewer calls at once, or raise its StreamLimits::handlers"
             ),
             None if is_ahead => format!(
-                "{late}: the handler of an earlier call of {} kept its turn at the node: call ctx.release() there first, or answer sooner",
-                holder.method
+                "{late}: the handler of an earlier call of {} blocked the node's stream; call ctx.release() in that handler, or reply sooner",
+                blocker.method
             ),
-            // A process that calls itself may wait for a call of its own.
+            // A process that calls itself can deadlock on its own handler.
             None if self.is_to_itself() => format!(
-                "{late}: the handler kept its turn while other calls of this process to itself waited; if it made them, call ctx.release() first"
+                "{late}: the handler blocked other calls from this process to itself; if it made those calls, call ctx.release() first"
             ),
             _ => return exceeded,
         })
     }
 
-    /// Whether the handler that keeps the `turn` does so ahead of calls to this node that were sent at `sent`. Only a process
-    /// that calls itself can have both.
+    /// Returns `true` if the given handler of this process blocks a call sent to this node at
+    /// `sent`. That is a self-deadlock, so the node must be this process.
     pub(crate) fn is_behind(&self, turn: KeptTurn, sent: Instant) -> bool {
-        let keeps = |holder: Holder| holder.limit.is_none() && holder.number == turn.number;
+        let keeps = |blocker: Blocker| blocker.limit.is_none() && blocker.number == turn.number;
         turn.caller == self.0.info.id
             && self.is_to_itself()
-            && self.0.held_turn.since(sent).is_some_and(keeps)
+            && self.0.blocked.since(sent).is_some_and(keeps)
     }
 
-    /// Whether the node is this process.
+    /// Returns `true` if the node is this process.
     fn is_to_itself(&self) -> bool {
         let info = &self.0.info;
         introduces(info.id, &info.messages.metadata)
     }
 
-    /// Ends the stream, because the node has moved. The next one leads to where it is now.
+    /// Ends the stream and resets the back-off after the node's address has changed.
     pub(crate) fn move_on(&self) {
         self.0.failures.forget();
         self.0.moved.notify_waiters();
     }
 
-    /// Ends the wait after failures, because the node is known to run.
+    /// Skips the remaining back-off, because the node is known to be up.
     pub(crate) fn hurry(&self) {
         self.0.opener.hurry();
         self.0.failures.hurry();
-        self.0.hurried.notify_waiters();
+        self.0.backoff_skipped.notify_waiters();
     }
 
-    /// Lets a decided call go on at the node, if the node has yet to answer it.
+    /// Turns a decided call into a straggler, unless the node has already answered.
     #[inline]
     pub(crate) fn let_go(&self, number: CallNumber, deadline: Deadline) {
-        let alarm = self.0.pipeline.lock().let_go(number, deadline);
-        match alarm {
-            Alarm::Same => {}
-            Alarm::Earlier => self.0.earlier.notify_one(),
-            Alarm::New => {
+        let timer = self.0.state.lock().let_go(number, deadline);
+        match timer {
+            TimerChange::Same => {}
+            TimerChange::Earlier => self.0.earlier.notify_one(),
+            TimerChange::New => {
                 let driver = Arc::clone(&self.0);
                 let tasks = &self.0.info.tasks;
-                tasks.spawn(async move { driver.fail_late_stragglers().await });
+                tasks.spawn(async move { driver.expire_stragglers().await });
             }
         }
     }
 
-    /// Withdraws a call from the node. Returns whether the node had yet to answer it.
+    /// Cancels a call at the node. Returns `true` if it was still unanswered.
     pub(crate) fn cancel(&self, number: CallNumber) -> bool {
         self.0.cancel(number)
     }
@@ -235,7 +243,7 @@ impl NodeStream {
 
 impl Drop for NodeStream {
     fn drop(&mut self) {
-        self.0.pipeline.lock().close();
+        self.0.state.lock().close();
     }
 }
 
@@ -259,12 +267,12 @@ mod tests {
     use crate::client::manager::Manager;
 
     #[test]
-    fn keeping_a_stream_open_does_not_keep_a_runtime_from_ending() {
+    fn keep_open_yields_during_runtime_shutdown() {
         let own = Runtime::new().expect("a runtime");
         let manager = Manager::builder().address("10.0.0.1:4000").connect_lazy();
         let manager = own.block_on(manager).expect("not connected yet");
         let node = manager.nodes().next().expect("a node");
-        // From now on, each stream ends when it begins.
+        // Without its runtime, every stream ends immediately.
         drop(own);
         let (polled, each_poll) = mpsc::channel();
         thread::spawn(move || {

@@ -14,9 +14,9 @@ use tonic::body::Body;
 use tonic::{Code, Status};
 use tower::ServiceExt;
 
-use super::keepalive::{self, Silence};
-use super::reconnect::{Ending, Lesson, broken};
-use super::shared_state::SharedPipeline;
+use super::keepalive::{self, KeepaliveMonitor};
+use super::reconnect::{BackoffAction, StreamEnd, broken};
+use super::shared_state::SharedState;
 use crate::client::node_state::DISCONNECTED;
 use crate::client::options::MessageOptions;
 use crate::net::channel::{Link, send};
@@ -27,23 +27,23 @@ use crate::wire::{
     QueueBody, ReverseBody, STREAM, StreamNumber,
 };
 
-/// Opens the streams to one node, one after the other.
+/// Opens successive streams to one node.
 #[derive(Debug)]
 pub(super) struct Opener {
     link: Link,
-    /// What carries the stream in place of the link's connection, if the node is a client of this process.
-    carrier: Option<Carrier>,
+    /// Replaces the dialed connection if the node is a client of this process.
+    reverse_stream: Option<Carrier>,
     options: Arc<MessageOptions>,
-    /// The client's name for the node. `None` if there are no random numbers.
+    /// The value of the `gorums-client` header. `None` if the OS provides no randomness.
     client: Option<ClientId>,
-    /// How long the node may be silent, as agreed on the latest stream.
-    patience: Mutex<Option<Duration>>,
+    /// The idle timeout negotiated on the latest stream.
+    idle_timeout: Mutex<Option<Duration>>,
 }
 
-/// A stream that the node has opened.
+/// A stream that the node has accepted.
 pub(super) struct OpenedStream {
     pub(super) messages: Messages,
-    pub(super) silence: Silence,
+    pub(super) keepalive: KeepaliveMonitor,
     pub(super) server: Option<ServerId>,
     /// Whether the node supports the extensions of the protocol.
     pub(super) is_extended: bool,
@@ -52,35 +52,41 @@ pub(super) struct OpenedStream {
 }
 
 impl Opener {
-    pub(super) fn new(link: Link, carrier: Option<Carrier>, options: Arc<MessageOptions>) -> Self {
+    pub(super) fn new(
+        link: Link,
+        reverse_stream: Option<Carrier>,
+        options: Arc<MessageOptions>,
+    ) -> Self {
         Self {
             link,
-            carrier,
+            reverse_stream,
             options,
             client: ClientId::random(),
-            patience: Mutex::default(),
+            idle_timeout: Mutex::default(),
         }
     }
 
-    /// Opens the stream number `stream`, which sends the messages of `body`, and with them the `replies` to the node's
-    /// own calls if it may make any. If it `follows` another one, that goes on until it ends by itself.
+    /// Opens a stream that sends `body`, and `replies` to reverse calls. `follows` tells the server
+    /// that the previous stream is draining and must not be aborted.
     pub(super) async fn open(
         &self,
-        body: QueueBody<SharedPipeline>,
+        body: QueueBody<SharedState>,
         replies: Option<ReverseBody>,
         stream: StreamNumber,
         follows: bool,
-    ) -> Result<OpenedStream, Ending> {
-        let fails = |status| Ending::new(status, Lesson::Fails);
-        if let Some(carrier) = &self.carrier {
-            return carrier.open(body).map_err(fails);
+    ) -> Result<OpenedStream, StreamEnd> {
+        let fails = |status| StreamEnd::new(status, BackoffAction::Increase);
+        if let Some(reverse_stream) = &self.reverse_stream {
+            return reverse_stream.open(body).map_err(fails);
         }
         let headers = self.headers(stream);
         status::check_headers(PATH, &headers, self.options.max_header_size).map_err(fails)?;
         let body = Body::new(CarryingBody::new(body, replies));
         let mut channel = self.link.channel();
         let ready = channel.ready().await;
-        ready.map_err(|error| Ending::new(status::unavailable(error.into()), Lesson::None))?;
+        ready.map_err(|error| {
+            StreamEnd::new(status::unavailable(error.into()), BackoffAction::None)
+        })?;
         let mut request = Request::new(body);
         *request.method_mut() = Method::POST;
         *request.version_mut() = Version::HTTP_2;
@@ -91,7 +97,7 @@ impl Opener {
             request.headers_mut().insert(FOLLOWS, follows);
         }
         let mut response = self
-            .within_patience(send(channel, request))
+            .with_idle_timeout(send(channel, request))
             .await
             .and_then(|response| response)
             .map_err(|status| self.refused(status))?;
@@ -100,18 +106,18 @@ impl Opener {
         if let Some(status) = status::failure(&head.headers) {
             return Err(self.refused(status));
         }
-        let silence = Silence::agreed(&head.headers);
-        *self.patience.lock() = silence.longest();
+        let keepalive = KeepaliveMonitor::negotiated(&head.headers);
+        *self.idle_timeout.lock() = keepalive.timeout();
         Ok(OpenedStream {
             messages: Messages::new(body, self.options.max_message_size.most_on_stream()),
-            silence,
+            keepalive,
             server,
             is_extended: head.headers.contains_key(EXTENSIONS),
             may_be_followed: head.headers.contains_key(FOLLOWS),
         })
     }
 
-    /// The status of the calls on a stream that broke with `status`.
+    /// Maps the final status of a stream to the error of its calls.
     pub(super) fn broken(&self, status: Status) -> Status {
         broken(status::normalise(status, Deadline::none()))
     }
@@ -136,7 +142,7 @@ impl Opener {
         self.link.give_up();
     }
 
-    /// The largest size of a reply.
+    /// Returns the size limit for replies.
     pub(super) fn max_message_size(&self) -> MessageSize {
         self.options.max_message_size
     }
@@ -150,49 +156,54 @@ impl Opener {
             headers.insert(CLIENT, client.header());
             headers.insert(STREAM, HeaderValue::from(stream.get()));
         }
-        if let Some(keep_alive) = self.options.stream_keep_alive.and_then(keepalive::ask) {
+        if let Some(keep_alive) = self
+            .options
+            .stream_keep_alive
+            .and_then(keepalive::request_header)
+        {
             headers.insert(KEEP_ALIVE, keep_alive);
         }
         headers
     }
 
-    /// Whether the node has agreed to a keep-alive before.
-    pub(super) fn expects_an_answer(&self) -> bool {
-        self.patience.lock().is_some()
+    /// Returns `true` if the node supported keepalives on its latest stream. Such nodes send
+    /// response headers immediately.
+    pub(super) fn sends_headers_early(&self) -> bool {
+        self.idle_timeout.lock().is_some()
     }
 
-    /// Waits for the node to open a stream. If it agreed to a keep-alive before, waits no longer than it may be silent.
-    /// Other servers may send nothing until their first reply.
-    async fn within_patience<T>(&self, opened: impl Future<Output = T>) -> Result<T, Status> {
-        let longest = *self.patience.lock();
-        let Some(longest) = longest else {
+    /// Waits for the response headers, for at most the previously negotiated idle timeout. Without
+    /// one there is no limit, because Go servers send headers only with their first reply.
+    async fn with_idle_timeout<T>(&self, opened: impl Future<Output = T>) -> Result<T, Status> {
+        let timeout = *self.idle_timeout.lock();
+        let Some(timeout) = timeout else {
             return Ok(opened.await);
         };
-        tokio::time::timeout(longest, opened).await.map_err(|_| {
+        tokio::time::timeout(timeout, opened).await.map_err(|_| {
             self.give_up_connection();
-            Status::unavailable(format!("the node did not open a stream within {longest:?}"))
+            Status::unavailable(format!("the node did not open a stream within {timeout:?}"))
         })
     }
 
-    /// The end of a stream that was not opened.
-    fn refused(&self, status: Status) -> Ending {
-        let lesson = match status.code() {
+    /// Classifies a failure to open a stream.
+    fn refused(&self, status: Status) -> StreamEnd {
+        let action = match status.code() {
             // Failed connections have a back-off of their own.
-            _ if status::could_not_connect(&status) => Lesson::None,
-            Code::AlreadyExists => Lesson::Displaced,
-            _ => Lesson::Fails,
+            _ if status::could_not_connect(&status) => BackoffAction::None,
+            Code::AlreadyExists => BackoffAction::Superseded,
+            _ => BackoffAction::Increase,
         };
-        Ending::new(self.broken(status), lesson)
+        StreamEnd::new(self.broken(status), action)
     }
 }
 
-/// A stream that a client has opened, which also carries calls to that client.
+/// The server's end of a client's stream, used for calls to that client.
 ///
-/// It takes one stream of requests. The replies do not come through it: whoever reads the client's messages
+/// It can be opened once, and only sends. The server session reads the replies and
 /// [delivers](super::NodeStream::deliver) them.
 #[derive(Debug)]
 pub(crate) struct Carrier {
-    /// Takes the requests. `None` once it has them.
+    /// Attaches the request body to the stream. `None` once used.
     requests: Mutex<Option<AttachReverse>>,
     is_extended: bool,
     /// Cancelled when the client's stream has ended.
@@ -200,7 +211,7 @@ pub(crate) struct Carrier {
 }
 
 impl Carrier {
-    /// The stream whose end cancels `gone`, and which sends the messages that it gets through `requests`.
+    /// Creates a reverse stream. The caller must cancel `gone` when the client disconnects.
     pub(crate) fn new(requests: AttachReverse, is_extended: bool, gone: CancellationToken) -> Self {
         Self {
             requests: Mutex::new(Some(requests)),
@@ -209,7 +220,7 @@ impl Carrier {
         }
     }
 
-    /// The status of calls to a client whose stream has ended.
+    /// Returns the error for calls to a disconnected client.
     fn gone() -> Status {
         Status::unavailable(DISCONNECTED)
     }
@@ -218,15 +229,15 @@ impl Carrier {
     ///
     /// # Errors
     ///
-    /// If that stream has ended.
-    pub(super) fn open(&self, body: QueueBody<SharedPipeline>) -> Result<OpenedStream, Status> {
+    /// Fails if the client's stream has ended.
+    pub(super) fn open(&self, body: QueueBody<SharedState>) -> Result<OpenedStream, Status> {
         let requests = &mut *self.requests.lock();
         let sender = requests.take().ok_or_else(Self::gone)?;
         sender.send(Box::new(body)).map_err(|_| Self::gone())?;
         let until_gone = UntilGone(Box::pin(self.gone.clone().cancelled_owned()));
         Ok(OpenedStream {
             messages: Messages::new(Body::new(until_gone), 0),
-            silence: Silence::agreed(&HeaderMap::new()),
+            keepalive: KeepaliveMonitor::negotiated(&HeaderMap::new()),
             is_extended: self.is_extended,
             may_be_followed: false,
             server: None,

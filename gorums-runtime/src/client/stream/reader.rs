@@ -1,4 +1,4 @@
-//! Reads one stream.
+//! The read loop of a node stream.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::driver::Driver;
-use super::keepalive::Silence;
-use super::reconnect::Ending;
+use super::keepalive::KeepaliveMonitor;
+use super::reconnect::StreamEnd;
 use super::reverse::ReverseCalls;
 use super::state::Arrival;
 use crate::rpc::ServerId;
@@ -19,24 +19,24 @@ use crate::wire::{
     StreamNumber,
 };
 
-/// The number of reads after which the task yields, and of bytes: calls that take each reply at once must get to it before too
-/// many are there.
-const READS: u32 = 64;
-const BYTES: u64 = 256 * 1024;
+/// The reader yields after this many reads or bytes, so that callers can consume replies before
+/// they reach the reply limit.
+const READS_PER_YIELD: u32 = 64;
+const BYTES_PER_YIELD: u64 = 256 * 1024;
 
-/// The most calls that wait to be woken until other messages are delivered.
-const MOST_WOKEN: usize = 64;
+/// The maximum number of wake-ups deferred to the end of a batch.
+const MAX_DEFERRED_WAKES: usize = 64;
 
 /// Delivers the messages that arrive on one stream.
 pub(super) struct Reader<'a> {
     pub(super) driver: &'a Driver,
     pub(super) stream: StreamNumber,
     pub(super) messages: Messages,
-    pub(super) silence: Silence,
+    pub(super) keepalive: KeepaliveMonitor,
     pub(super) server: Option<ServerId>,
-    /// When the stream began to take requests.
+    /// When the stream started sending requests.
     pub(super) opened: Instant,
-    /// The node's own calls, if it may make any.
+    /// The node's reverse calls, if this client accepts them.
     pub(super) reverse: Option<Arc<ReverseCalls>>,
     /// Whether a message has arrived.
     pub(super) replied: bool,
@@ -45,21 +45,23 @@ pub(super) struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Delivers messages until the stream ends, and returns how it did.
-    pub(super) async fn read(mut self) -> Ending {
+    /// Delivers messages until the stream ends, and returns the reason.
+    pub(super) async fn read(mut self) -> StreamEnd {
         let status = self.until_end().await;
-        let lesson = self.driver.failures.lesson(self.opened, self.replied);
-        Ending::new(self.driver.opener.broken(status), lesson)
+        let action = self.driver.failures.action(self.opened, self.replied);
+        StreamEnd::new(self.driver.opener.broken(status), action)
     }
 
     async fn until_end(&mut self) -> Status {
         let (mut reads, mut bytes) = (0, 0);
         loop {
             let Self {
-                messages, silence, ..
+                messages,
+                keepalive,
+                ..
             } = self;
             let more = poll_fn(|cx| match messages.poll_more(cx) {
-                Poll::Pending => silence.poll(messages.came(), cx).map(|status| {
+                Poll::Pending => keepalive.poll(messages.came(), cx).map(|status| {
                     self.driver.opener.give_up_connection();
                     Err(status)
                 }),
@@ -68,7 +70,7 @@ impl Reader<'_> {
             match more.await {
                 Ok(true) => {}
                 Ok(false) => {
-                    self.driver.pipeline.lock().complete(self.stream);
+                    self.driver.state.lock().complete(self.stream);
                     return Status::unavailable("the node ended the stream");
                 }
                 Err(status) => return status,
@@ -77,9 +79,9 @@ impl Reader<'_> {
                 return status;
             }
             reads += 1;
-            if reads == READS || self.messages.bytes() - bytes >= BYTES {
+            if reads == READS_PER_YIELD || self.messages.bytes() - bytes >= BYTES_PER_YIELD {
                 (reads, bytes) = (0, self.messages.bytes());
-                // A node that sends without end must not monopolise a thread.
+                // A node that sends continuously must not monopolize the thread.
                 tokio::task::yield_now().await;
             }
         }
@@ -105,23 +107,23 @@ impl Reader<'_> {
         let measures_each = driver.info.observations.sees_each();
         while let Some(received) = messages.next()? {
             let Received::Message(message) = received else {
-                handle_rare(driver, *stream, received, reverse.is_some(), &arrival);
+                handle_invalid(driver, *stream, received, reverse.is_some(), &arrival);
                 continue;
             };
             *replied = true;
             if let Some(reverse) = reverse
-                && is_call(&message)
+                && is_reverse_call(&message)
             {
                 if message.method().is_empty() && message.has(CANCEL) {
                     reverse.cancel(messages.last());
                 } else if let Err(status) = reverse.take(messages.last()) {
-                    refuse_last(driver, *stream, messages, &status);
+                    reject_last(driver, *stream, messages, &status);
                 }
                 continue;
             }
             driver.deliver(&message, &arrival, woken);
             arrival.is_measured = measures_each;
-            if woken.len() == MOST_WOKEN {
+            if woken.len() == MAX_DEFERRED_WAKES {
                 woken.drain(..).for_each(Waker::wake);
             }
         }
@@ -130,9 +132,9 @@ impl Reader<'_> {
     }
 }
 
-/// Handles what is no message that decodes within the limit.
+/// Handles an oversized or malformed message.
 #[cold]
-fn handle_rare(
+fn handle_invalid(
     driver: &Driver,
     stream: StreamNumber,
     received: Received<'_>,
@@ -141,8 +143,8 @@ fn handle_rare(
 ) {
     let limit = driver.opener.max_message_size();
     match received {
-        Received::TooLarge(message, bytes) if may_call && is_call(&message) => {
-            refuse(driver, stream, &message, &limit.exceeded("request", bytes));
+        Received::TooLarge(message, bytes) if may_call && is_reverse_call(&message) => {
+            reject(driver, stream, &message, &limit.exceeded("request", bytes));
         }
         Received::TooLarge(message, bytes) => {
             fail(driver, message, &limit.exceeded("reply", bytes), arrival);
@@ -151,8 +153,8 @@ fn handle_rare(
     }
 }
 
-/// Whether a message belongs to a call of the node.
-fn is_call(message: &StreamMessage<'_>) -> bool {
+/// Returns `true` if the message belongs to a reverse call.
+fn is_reverse_call(message: &StreamMessage<'_>) -> bool {
     message.number() & FROM_SERVER != 0
 }
 
@@ -164,17 +166,17 @@ fn fail(driver: &Driver, reply: StreamMessage<'_>, status: &Status, arrival: &Ar
     woken.into_iter().for_each(Waker::wake);
 }
 
-/// Answers the call of the node that was received last with an error.
+/// Rejects the most recently received reverse call.
 #[cold]
-fn refuse_last(driver: &Driver, stream: StreamNumber, messages: &Messages, status: &Status) {
+fn reject_last(driver: &Driver, stream: StreamNumber, messages: &Messages, status: &Status) {
     let call = Bytes::copy_from_slice(messages.last());
     if let Ok(call) = StreamMessage::decode(&call, &call) {
-        refuse(driver, stream, &call, status);
+        reject(driver, stream, &call, status);
     }
 }
 
-/// Answers a call of the node with an error, unless the node does not read.
-fn refuse(driver: &Driver, stream: StreamNumber, request: &StreamMessage<'_>, status: &Status) {
+/// Rejects a reverse call. The rejection is dropped if the send queue is full.
+fn reject(driver: &Driver, stream: StreamNumber, request: &StreamMessage<'_>, status: &Status) {
     let status = RpcStatus::of(status);
     let head = Head {
         number: request.number(),
@@ -183,6 +185,6 @@ fn refuse(driver: &Driver, stream: StreamNumber, request: &StreamMessage<'_>, st
         ..Head::default()
     };
     if let Ok(frame) = head.alone() {
-        driver.pipeline.lock().notify(stream, &frame);
+        driver.state.lock().notify(stream, &frame);
     }
 }

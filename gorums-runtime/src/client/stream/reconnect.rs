@@ -10,14 +10,15 @@ use tonic::{Code, Status};
 use crate::net::dial::Backoff;
 use crate::util::Mutex;
 
-/// How long a process waits at most while a newer one has its id, if its back-off is not longer. At least half of it passes.
-const DISPLACED: Duration = Duration::from_secs(120);
+/// The maximum back-off while a newer process uses this process's node id, unless the configured
+/// maximum is longer. Jitter can halve it.
+const MAX_SUPERSEDED_BACKOFF: Duration = Duration::from_secs(120);
 
-/// The failures to open a stream since the last success, and the back-off that follows from them.
+/// Back-off state after consecutive failures to open a stream.
 #[derive(Debug)]
 pub(super) struct Failures {
     backoff: Backoff,
-    /// Whether there is one. Every message reads it, without the lock.
+    /// Whether there has been a failure. Lets the send path skip the lock.
     any: AtomicBool,
     streak: Mutex<Streak>,
 }
@@ -25,12 +26,12 @@ pub(super) struct Failures {
 #[derive(Debug, Default)]
 struct Streak {
     count: u32,
-    /// Why the last one failed, and when the next attempt may start.
+    /// The last error, and the earliest time of the next attempt.
     last: Option<(Status, Instant)>,
-    /// Whether the last one failed because a newer process has this one's id.
-    is_displaced: bool,
+    /// Whether the last attempt failed because a newer process uses this process's node id.
+    is_superseded: bool,
     /// Whether the back-off was already skipped during this streak.
-    was_hurried: bool,
+    was_skipped: bool,
 }
 
 impl Failures {
@@ -46,7 +47,7 @@ impl Failures {
     ///
     /// # Errors
     ///
-    /// The status of the last failure, until the back-off has passed.
+    /// Returns the last error until the back-off has passed.
     pub(super) fn check(&self) -> Result<(), Status> {
         if !self.any.load(Ordering::Acquire) {
             return Ok(());
@@ -65,23 +66,23 @@ impl Failures {
         }
     }
 
-    /// Shortens the back-off, unless a newer process has this one's id.
+    /// Shortens the back-off, unless a newer process uses this process's node id.
     ///
     /// Only the first call in a streak skips it entirely. An attempt that reaches the wrong member makes that member retry
     /// too, so members with stale addresses would otherwise trigger each other without pause.
     pub(super) fn hurry(&self) {
         let streak = &mut *self.streak.lock();
-        if !streak.is_displaced
+        if !streak.is_superseded
             && let Some((_, until)) = &mut streak.last
         {
-            let delay = if streak.was_hurried {
+            let delay = if streak.was_skipped {
                 self.backoff.initial()
             } else {
                 Duration::ZERO
             };
             let now = Instant::now();
             *until = now + delay.min(*until - now);
-            streak.was_hurried = true;
+            streak.was_skipped = true;
         }
     }
 
@@ -91,65 +92,67 @@ impl Failures {
         self.any.store(false, Ordering::Release);
     }
 
-    /// Learns from how a stream ended. Returns whether to report that a newer process has this one's id: at first, and then
-    /// at most once a minute.
-    pub(super) fn learn(&self, ending: &Ending) -> bool {
-        let backoff = match ending.lesson {
-            Lesson::None => return false,
-            Lesson::Works => {
+    /// Updates the back-off after a stream has ended. Returns `true` if the caller should log that
+    /// this process has been superseded: the first time, then at most once a minute.
+    pub(super) fn record(&self, end: &StreamEnd) -> bool {
+        let backoff = match end.action {
+            BackoffAction::None => return false,
+            BackoffAction::Reset => {
                 self.forget();
                 return false;
             }
-            Lesson::Fails => self.backoff,
-            Lesson::Displaced => {
-                Backoff::new(self.backoff.initial(), self.backoff.max().max(DISPLACED))
-            }
+            BackoffAction::Increase => self.backoff,
+            BackoffAction::Superseded => Backoff::new(
+                self.backoff.initial(),
+                self.backoff.max().max(MAX_SUPERSEDED_BACKOFF),
+            ),
         };
         let mut streak = self.streak.lock();
         streak.count = streak.count.saturating_add(1);
         let delay = backoff.delay(streak.count);
-        streak.last = Some((ending.status.clone(), Instant::now() + delay));
+        streak.last = Some((end.status.clone(), Instant::now() + delay));
         self.any.store(true, Ordering::Release);
-        streak.is_displaced = matches!(ending.lesson, Lesson::Displaced);
-        streak.is_displaced && (streak.count == 1 || delay >= DISPLACED / 2)
+        streak.is_superseded = matches!(end.action, BackoffAction::Superseded);
+        streak.is_superseded && (streak.count == 1 || delay >= MAX_SUPERSEDED_BACKOFF / 2)
     }
 
-    /// The lesson of a stream that lasted since `opened`.
-    pub(super) fn lesson(&self, opened: Instant, was_of_use: bool) -> Lesson {
-        // One-way calls have no replies: a stream that carried nothing else was of use if it lasted.
-        match was_of_use || opened.elapsed() >= self.backoff.initial() {
-            true => Lesson::Works,
-            false => Lesson::Fails,
+    /// Chooses the back-off action for an ended stream that was opened at `opened`.
+    pub(super) fn action(&self, opened: Instant, has_replied: bool) -> BackoffAction {
+        // One-way calls have no replies, so a stream also counts as healthy if it stayed open.
+        if has_replied || opened.elapsed() >= self.backoff.initial() {
+            BackoffAction::Reset
+        } else {
+            BackoffAction::Increase
         }
     }
 }
 
 /// How a stream ended.
-pub(super) struct Ending {
+pub(super) struct StreamEnd {
     pub(super) status: Status,
-    pub(super) lesson: Lesson,
+    pub(super) action: BackoffAction,
 }
 
-impl Ending {
-    pub(super) fn new(status: Status, lesson: Lesson) -> Self {
-        Self { status, lesson }
+impl StreamEnd {
+    pub(super) fn new(status: Status, action: BackoffAction) -> Self {
+        Self { status, action }
     }
 }
 
-/// What the end of a stream means for the next one.
-pub(super) enum Lesson {
-    /// Nothing: no stream was opened.
+/// The effect of a stream's end on the back-off.
+pub(super) enum BackoffAction {
+    /// No effect, because no stream was opened.
     None,
-    /// Streams to the node work: the next may be opened at once.
-    Works,
-    /// The node accepts no streams: the next must wait.
-    Fails,
-    /// A newer process has this one's id: the next must wait for longer each time.
-    Displaced,
+    /// The stream was healthy, so the next one may be opened immediately.
+    Reset,
+    /// The node rejected the stream.
+    Increase,
+    /// A newer process uses this process's node id. The back-off grows to a higher maximum.
+    Superseded,
 }
 
-/// The status of the calls on a stream that ended with `status`. Refusals that a retry would not change are returned as
-/// they are.
+/// Maps the final status of a stream to the error of its calls. Permanent errors keep their code;
+/// all others become `Unavailable`.
 pub(super) fn broken(status: Status) -> Status {
     match status.code() {
         Code::Unimplemented => Status::unimplemented(
@@ -174,10 +177,10 @@ pub(super) fn broken(status: Status) -> Status {
 mod tests {
     use super::*;
 
-    fn ending(lesson: Lesson) -> Ending {
-        Ending {
+    fn end(action: BackoffAction) -> StreamEnd {
+        StreamEnd {
             status: Status::unavailable("refused"),
-            lesson,
+            action,
         }
     }
 
@@ -185,7 +188,7 @@ mod tests {
     async fn back_off_is_skipped_once_per_streak() {
         let failures = Failures::new(Backoff::default());
         for is_skipped in [true, false, false] {
-            failures.learn(&ending(Lesson::Fails));
+            failures.record(&end(BackoffAction::Increase));
             failures.hurry();
             assert_eq!(failures.check().is_ok(), is_skipped);
         }
@@ -194,28 +197,28 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_failure_holds_streams_up_for_the_back_off_and_a_success_ends_that() {
+    async fn failure_starts_backoff_and_success_resets_it() {
         let failures = Failures::new(Backoff::default());
         assert!(failures.check().is_ok());
-        failures.learn(&ending(Lesson::Fails));
+        failures.record(&end(BackoffAction::Increase));
         let status = failures.check().expect_err("it is too early");
         assert_eq!(status.message(), "refused");
         tokio::time::advance(Duration::from_secs(3600)).await;
         assert!(failures.check().is_ok());
-        failures.learn(&ending(Lesson::Fails));
-        failures.learn(&ending(Lesson::None));
+        failures.record(&end(BackoffAction::Increase));
+        failures.record(&end(BackoffAction::None));
         assert!(failures.check().is_err());
-        failures.learn(&ending(Lesson::Works));
+        failures.record(&end(BackoffAction::Reset));
         assert!(failures.check().is_ok());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_process_whose_id_another_one_has_waits_for_minutes_and_reports_it_once_a_minute() {
+    async fn superseded_process_backs_off_and_logs_once_a_minute() {
         let failures = Failures::new(Backoff::default());
         let start = Instant::now();
         let mut reports = Vec::new();
         for _ in 0..20 {
-            if failures.learn(&ending(Lesson::Displaced)) {
+            if failures.record(&end(BackoffAction::Superseded)) {
                 reports.push(start.elapsed());
             }
             failures.until_next_attempt().await;
@@ -228,12 +231,21 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stream_without_replies_works_if_it_lasted() {
+    async fn long_lived_stream_without_replies_resets_backoff() {
         let failures = Failures::new(Backoff::default());
         let opened = Instant::now();
-        assert!(matches!(failures.lesson(opened, false), Lesson::Fails));
-        assert!(matches!(failures.lesson(opened, true), Lesson::Works));
+        assert!(matches!(
+            failures.action(opened, false),
+            BackoffAction::Increase
+        ));
+        assert!(matches!(
+            failures.action(opened, true),
+            BackoffAction::Reset
+        ));
         tokio::time::advance(Duration::from_secs(3600)).await;
-        assert!(matches!(failures.lesson(opened, false), Lesson::Works));
+        assert!(matches!(
+            failures.action(opened, false),
+            BackoffAction::Reset
+        ));
     }
 }

@@ -1,4 +1,4 @@
-//! Where the replies to one call arrive.
+//! The channel that carries replies from the node streams to one call.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -14,50 +14,50 @@ use crate::rpc::{MethodDescriptor, ServerId};
 use crate::util::Mutex;
 use crate::wire::Payload;
 
-/// The most bytes of a reply that is copied. A larger one shares the buffer that it arrived in. Such a buffer has 64
-/// KiB or more, which a reply of a few bytes would keep in memory.
-const COPIED: usize = 16 * 1024;
+/// Replies up to this size are copied; larger ones share the receive buffer. Sharing would let a
+/// tiny reply pin a buffer of 64 KiB or more.
+const MAX_COPIED_BYTES: usize = 16 * 1024;
 
-/// The most inboxes that a thread keeps for its next calls.
-const KEPT: usize = 64;
+/// The size of each thread's pool of reusable channels.
+const MAX_POOLED_CHANNELS: usize = 64;
 
-/// The most events, and bytes of replies, for which memory is kept.
-const KEPT_EVENTS: usize = 64;
-const KEPT_BYTES: usize = 16 * 1024;
+/// Channels whose buffers have grown beyond these capacities are not pooled.
+const MAX_RETAINED_EVENTS: usize = 64;
+const MAX_RETAINED_BYTES: usize = 16 * 1024;
 
 thread_local! {
-    static SPARE: RefCell<Vec<(Arc<Inbox>, Mail)>> = const { RefCell::new(Vec::new()) };
+    static POOL: RefCell<Vec<(Arc<Inbox>, Mail)>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Where the replies to one call arrive, from the streams to all of its nodes.
+/// A multi-producer channel from the streams of all nodes to one call.
 #[derive(Debug)]
 pub(crate) struct Inbox {
     method: &'static MethodDescriptor,
-    /// The limit on the unread replies of each node, if nodes may reply more than once.
+    /// The per-node limit on unread streamed replies.
     limit: ReplyLimit,
-    state: Mutex<InboxState>,
+    state: Mutex<ChannelState>,
 }
 
 #[derive(Debug, Default)]
-struct InboxState {
+struct ChannelState {
     unread: Mail,
     reader: Option<Waker>,
-    /// What is unread of each node. Empty unless the method streams its replies.
+    /// The unread replies of each node. Empty unless the method streams replies.
     held: Vec<Held>,
 }
 
-/// What has arrived for one call, in order of arrival.
+/// A batch of one call's events, in order of arrival.
 #[derive(Debug, Default)]
 pub(crate) struct Mail {
     events: VecDeque<(u32, Event)>,
-    /// The replies that were copied, one after the other.
+    /// The concatenated payloads of copied replies.
     bytes: Vec<u8>,
 }
 
-/// What happens to a call on one node.
+/// An event of a call at one node.
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// A reply: the only one, unless the method streams its replies. Its latency, if that was measured.
+    /// A reply, with its latency if that was sampled.
     Reply {
         reply: Reply,
         latency: Option<Duration>,
@@ -69,10 +69,10 @@ pub(crate) enum Event {
     Failed(Status),
 }
 
-/// An encoded reply. It is small, because two threads pass it on to each other.
+/// An encoded reply. The type is kept small because it moves between threads.
 #[derive(Debug)]
 pub(crate) enum Reply {
-    /// Where it is among the copied ones.
+    /// A range of the batch's byte buffer.
     Copied {
         begin: u32,
         len: u32,
@@ -81,16 +81,16 @@ pub(crate) enum Reply {
 }
 
 impl Inbox {
-    /// The inbox of a call of `method` to `nodes` nodes, and memory for its reader. `limit` bounds what is unread of a
-    /// node that may reply more than once.
+    /// Creates the channel of a call to `nodes` nodes, and an empty batch for its receiver. `limit`
+    /// applies to streamed replies only.
     pub(crate) fn new(
         method: &'static MethodDescriptor,
         nodes: usize,
         limit: ReplyLimit,
     ) -> (Arc<Self>, Mail) {
-        // The thread-local is gone while the thread ends.
-        let spare = SPARE.try_with(|spare| spare.borrow_mut().pop());
-        let (mut inbox, mail) = spare.ok().flatten().unwrap_or_else(|| {
+        // The thread-local is unavailable during thread exit.
+        let spare = POOL.try_with(|spare| spare.borrow_mut().pop());
+        let (mut channel, batch) = spare.ok().flatten().unwrap_or_else(|| {
             let unused = Self {
                 method,
                 limit,
@@ -98,38 +98,38 @@ impl Inbox {
             };
             (Arc::new(unused), Mail::default())
         });
-        // Spare ones have no other handle.
-        if let Some(inbox) = Arc::get_mut(&mut inbox) {
-            inbox.method = method;
-            inbox.limit = limit;
+        // Pooled channels are uniquely owned.
+        if let Some(channel) = Arc::get_mut(&mut channel) {
+            channel.method = method;
+            channel.limit = limit;
             if method.streams_replies() {
-                let state = inbox.state.get_mut();
+                let state = channel.state.get_mut();
                 state.held.resize(nodes, Held::default());
             }
         }
-        (inbox, mail)
+        (channel, batch)
     }
 
-    /// Keeps the memory for a later call, unless a stream still holds the inbox.
-    pub(crate) fn recycle(mut self: Arc<Self>, mut mail: Mail) {
-        let Some(inbox) = Arc::get_mut(&mut self) else {
+    /// Returns the channel to the pool, unless a stream still holds it.
+    pub(crate) fn recycle(mut self: Arc<Self>, mut batch: Mail) {
+        let Some(channel) = Arc::get_mut(&mut self) else {
             return;
         };
-        let state = inbox.state.get_mut();
-        // Dropped here, where no lock is held: it may drop a task, and with it other calls.
+        let state = channel.state.get_mut();
+        // Drop the waker while no lock is held: that can drop a task and its other calls.
         state.reader = None;
         state.held.clear();
-        if state.unread.clear() && mail.clear() {
-            let _ = SPARE.try_with(|spare| {
+        if state.unread.clear() && batch.clear() {
+            let _ = POOL.try_with(|spare| {
                 let mut spare = spare.borrow_mut();
-                if spare.len() < KEPT {
-                    spare.push((self, mail));
+                if spare.len() < MAX_POOLED_CHANNELS {
+                    spare.push((self, batch));
                 }
             });
         }
     }
 
-    /// Whether a reply names this call's method.
+    /// Returns `true` if `name` is the full name of this call's method.
     pub(super) fn is_of_method(&self, name: &[u8]) -> bool {
         let (service, method) = (self.method.service(), self.method.name());
         let name = name.split_at_checked(service.len());
@@ -138,7 +138,7 @@ impl Inbox {
         })
     }
 
-    /// Why a reply of another method fails its call.
+    /// Returns the error for a reply that names the wrong method.
     #[cold]
     pub(super) fn other_method(&self) -> Status {
         let method = self.method.full_name();
@@ -161,12 +161,12 @@ impl Inbox {
         state.reader.take()
     }
 
-    /// The same for a node that may reply more than once.
+    /// Adds a streamed reply of the node at `index`. Returns the reader to wake.
     ///
     /// # Errors
     ///
-    /// If too many of its replies are unread.
-    pub(super) fn push_one_reply(
+    /// Fails if the node has too many unread replies.
+    pub(super) fn push_streamed_reply(
         &self,
         index: usize,
         payload: Payload<'_>,
@@ -177,11 +177,11 @@ impl Inbox {
         if let Some(held) = state.held.get_mut(index) {
             let ReplyLimit {
                 replies,
-                bytes: most,
+                bytes: max_bytes,
             } = self.limit;
             if !self.limit.admits(held, bytes) {
                 return Err(Status::resource_exhausted(format!(
-                    "the caller left too many of the node's replies unread: the limit is {replies} replies or {most} bytes (reply_limit)"
+                    "the caller left too many of the node's replies unread: the limit is {replies} replies or {max_bytes} bytes (reply_limit)"
                 )));
             }
             held.add(bytes);
@@ -190,16 +190,17 @@ impl Inbox {
         Ok(state.reader.take())
     }
 
-    /// Adds another event of the node at `index`. Returns the reader to wake.
+    /// Adds an end or failure event of the node at `index`. Returns the reader to wake.
     pub(super) fn push(&self, index: usize, event: Event) -> Option<Waker> {
         let mut state = self.state.lock();
         state.unread.events.push_back((index as u32, event));
         state.reader.take()
     }
 
-    /// Moves what has arrived to `mail`, which is read to its end. Pending if there is nothing.
+    /// Moves the buffered events into `batch`, which must be empty. Returns `Pending` if there are
+    /// none.
     #[inline]
-    pub(crate) fn poll_take(&self, mail: &mut Mail, cx: &mut Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_take(&self, batch: &mut Mail, cx: &mut Context<'_>) -> Poll<()> {
         let mut state = self.state.lock();
         if state.unread.events.is_empty() {
             match &mut state.reader {
@@ -208,17 +209,17 @@ impl Inbox {
             }
             return Poll::Pending;
         }
-        mail.bytes.clear();
-        std::mem::swap(&mut state.unread, mail);
+        batch.bytes.clear();
+        std::mem::swap(&mut state.unread, batch);
         Poll::Ready(())
     }
 
-    /// Moves what has arrived to `mail`, which is read to its end.
-    pub(crate) fn take(&self, mail: &mut Mail) {
-        let _ = self.poll_take(mail, &mut Context::from_waker(Waker::noop()));
+    /// Moves the buffered events, if any, into `batch`, which must be empty.
+    pub(crate) fn take(&self, batch: &mut Mail) {
+        let _ = self.poll_take(batch, &mut Context::from_waker(Waker::noop()));
     }
 
-    /// Notes that a reply of the node at `index` was read, if nodes may reply more than once.
+    /// Releases the capacity of a streamed reply from the node at `index`.
     #[cold]
     pub(crate) fn note_read(&self, index: usize, bytes: usize) {
         if let Some(held) = self.state.lock().held.get_mut(index) {
@@ -228,19 +229,18 @@ impl Inbox {
 }
 
 impl Mail {
-    /// The next event, and the index of its node.
+    /// Returns the next event and the index of its node.
     #[inline]
     pub(crate) fn next(&mut self) -> Option<(usize, Event)> {
         let (index, event) = self.events.pop_front()?;
         Some((index as usize, event))
     }
 
-    /// Whether it was read to its end.
     pub(crate) fn is_empty(&self) -> bool {
         self.events.is_empty()
     }
 
-    /// The bytes of a reply, the last that [`next`](Self::next) has returned.
+    /// Returns the payload of the reply last returned by [`next`](Self::next).
     #[inline]
     pub(crate) fn payload<'a>(&'a self, reply: &'a Reply) -> Payload<'a> {
         match reply {
@@ -261,7 +261,7 @@ impl Mail {
     ) {
         let bytes = payload.bytes();
         let reply = match u32::try_from(self.bytes.len()) {
-            Ok(begin) if bytes.len() <= COPIED => {
+            Ok(begin) if bytes.len() <= MAX_COPIED_BYTES => {
                 self.bytes.extend_from_slice(bytes);
                 let len = bytes.len() as u32;
                 Reply::Copied { begin, len }
@@ -273,20 +273,20 @@ impl Mail {
             latency,
             server,
         };
-        // Node ids have 32 bits, so there are no more nodes than that.
+        // Node ids are 32 bits, so the index fits.
         self.events.push_back((index as u32, event));
     }
 
-    /// Removes everything. Returns whether the memory is small enough to be kept.
+    /// Clears the batch. Returns `true` if its buffers are small enough to pool.
     fn clear(&mut self) -> bool {
         self.events.clear();
         self.bytes.clear();
-        self.events.capacity() <= KEPT_EVENTS && self.bytes.capacity() <= KEPT_BYTES
+        self.events.capacity() <= MAX_RETAINED_EVENTS && self.bytes.capacity() <= MAX_RETAINED_BYTES
     }
 }
 
 impl Reply {
-    /// Its length in bytes.
+    /// Returns the length in bytes.
     pub(crate) fn len(&self) -> usize {
         match self {
             Self::Copied { len, .. } => *len as usize,

@@ -1,4 +1,4 @@
-//! The calls that a node makes to this client, on the stream that the client has opened.
+//! Reverse calls: calls from a node to this client, on the stream that the client opened.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use crate::wire::{AttachReverse, Capacity, Frame, MessageSource, Queue, QueueBod
 
 /// Serves the calls that nodes make to this client.
 pub(crate) trait ReverseServer: fmt::Debug + Send + Sync {
-    /// Serves the calls of `node`, whose `requests` are those of a node stream. `is_extended` says
-    /// whether the node supports the extensions of the protocol.
+    /// Starts a session for the calls of `node`. `requests` uses the node stream encoding, and
+    /// `is_extended` tells whether the node supports the protocol extensions.
     ///
     /// # Errors
     ///
-    /// If the node has too many such streams open.
+    /// Fails if the node has too many open sessions.
     fn open(
         &self,
         node: NodeId,
@@ -40,7 +40,7 @@ pub(crate) struct ReverseSession {
     pub(crate) ended: CancellationToken,
 }
 
-/// What serves the calls of a manager's nodes, while there is something. Clones share it.
+/// A shared slot for the server that handles a manager's reverse calls.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReverseService(Arc<RwLock<Option<Arc<dyn ReverseServer>>>>);
 
@@ -50,8 +50,9 @@ impl ReverseService {
         *self.0.write() = Some(server);
     }
 
-    /// Refuses further calls, and lets go of what served them: its replicas may hold the nodes whose streams hold this.
-    /// Returns what served them, to wait for the calls that it still handles.
+    /// Rejects further calls, and returns the server so that the caller can wait for running
+    /// handlers. This breaks a reference cycle: replicas can hold nodes, whose streams hold this
+    /// slot.
     pub(crate) fn end(&self) -> Option<Arc<dyn ReverseServer>> {
         let mut server = self.0.write();
         server.take()
@@ -69,7 +70,7 @@ pub(super) struct ReverseCalls {
     service: ReverseService,
     node: NodeId,
     is_extended: bool,
-    /// How many requests may wait until the server reads them.
+    /// The capacity of the session's request queue.
     capacity: Capacity,
     state: Mutex<SessionState>,
 }
@@ -87,7 +88,7 @@ enum SessionState {
 }
 
 impl ReverseCalls {
-    /// The calls that `node` makes on a stream that sends the replies that it gets through `replies`.
+    /// Creates the state for one stream. `replies` attaches the session's replies to that stream.
     pub(super) fn new(
         service: ReverseService,
         node: NodeId,
@@ -118,17 +119,17 @@ impl ReverseCalls {
         ended.cancelled().await;
     }
 
-    /// Notes whether the node supports the extensions of the protocol.
-    pub(super) fn agree(&mut self, is_extended: bool) {
+    /// Records whether the node supports the protocol extensions.
+    pub(super) fn set_extended(&mut self, is_extended: bool) {
         self.is_extended = is_extended;
     }
 
-    /// Takes a request of the node, encoded. The stream's other messages must not wait for its handler, so there is no
-    /// back-pressure.
+    /// Enqueues an encoded request. There is no backpressure, because it would also block the
+    /// replies on this stream.
     ///
     /// # Errors
     ///
-    /// If nothing serves the call, or too many requests wait.
+    /// Fails if no server is running or the queue is full.
     pub(super) fn take(&self, message: &[u8]) -> Result<(), Status> {
         let Self { capacity, .. } = *self;
         if self.queue()?.push(&Frame::received(message)) {
@@ -176,9 +177,9 @@ impl ReverseCalls {
     }
 }
 
-/// The status of calls to a client that serves none.
+/// Returns the error for reverse calls while no server is running.
 fn not_served() -> Status {
-    Status::unavailable("the client does not serve calls now")
+    Status::unavailable("the client is not serving calls")
 }
 
 impl Drop for ReverseCalls {

@@ -1,51 +1,51 @@
-//! A pipeline that calls and the stream's task share.
+//! The stream state, shared between callers and the stream's task.
 
 use std::sync::MutexGuard;
 use std::task::{Context, Poll};
 
-use super::state::{IsFirst, Pipeline, Sender};
+use super::state::{NeedsOpen, Sender, StreamState};
 use crate::util::Mutex;
 use crate::wire::{Burst, Bursts, Frame, StreamNumber};
 
-/// A [`Pipeline`] behind the one lock that a node's stream has.
+/// A [`StreamState`] behind the stream's only lock.
 ///
-/// Whoever holds the lock may take that of an inbox, but not the other way round, and runs no code of the user.
+/// Take this lock before a reply channel's lock, and never run user code while holding it.
 #[derive(Debug)]
 #[repr(align(128))]
-pub(super) struct SharedPipeline(Mutex<Pipeline>);
+pub(super) struct SharedState(Mutex<StreamState>);
 
-impl SharedPipeline {
-    pub(super) fn new(pipeline: Pipeline) -> Self {
-        Self(Mutex::new(pipeline))
+impl SharedState {
+    pub(super) fn new(state: StreamState) -> Self {
+        Self(Mutex::new(state))
     }
 
     #[inline]
-    pub(super) fn lock(&self) -> MutexGuard<'_, Pipeline> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, StreamState> {
         self.0.lock()
     }
 
-    /// Enqueues a message if there is room for it.
+    /// Enqueues a message and wakes the writer.
     ///
     /// # Errors
     ///
-    /// Whom it is from, if there is none.
+    /// Returns `origin` if the queue is full.
     #[inline]
-    pub(super) fn send(&self, frame: &Frame, sender: Sender) -> Result<IsFirst, Sender> {
-        let mut pipeline = self.lock();
-        if !pipeline.has_room(frame.as_slice().len()) {
-            return Err(sender);
+    pub(super) fn send(&self, frame: &Frame, origin: Sender) -> Result<NeedsOpen, Sender> {
+        let mut state = self.lock();
+        if !state.has_room(frame.as_slice().len()) {
+            return Err(origin);
         }
-        let is_first = pipeline.send(frame, sender);
-        let task = pipeline.take_sender();
-        drop(pipeline);
+        let needs_open = state.send(frame, origin);
+        let task = state.take_sender();
+        drop(state);
         if let Some(task) = task {
             task.wake();
         }
-        Ok(is_first)
+        Ok(needs_open)
     }
 }
 
-impl Bursts for SharedPipeline {
+impl Bursts for SharedState {
     fn poll_take(
         &self,
         stream: StreamNumber,

@@ -13,8 +13,8 @@ use tonic::Status;
 
 use super::draining::DrainingStream;
 use super::reply_channel::{Event, Inbox};
-use super::stragglers::{Alarm, Stragglers};
-use super::unacked::{RequestEnd, SMALL, Unread};
+use super::stragglers::{Stragglers, TimerChange};
+use super::unacked::{RequestEnd, SMALL_FRAME_BYTES, Unacked};
 use crate::rpc::status::never_sent;
 use crate::rpc::{Deadline, Receipt, ServerId};
 use crate::wire::{
@@ -22,94 +22,95 @@ use crate::wire::{
     StreamMessage, StreamNumber,
 };
 
-/// The most withdrawals that wait for the node's answer to the opening of a stream.
-const WITHDRAWALS: usize = 16_384;
+/// The maximum number of cancellations buffered until the response headers arrive.
+const MAX_BUFFERED_CANCELLATIONS: usize = 16_384;
 
-/// How many requests in flight memory is kept for.
-const KEPT: usize = 1024;
+/// The capacity that the request table shrinks to when it is empty.
+const MAX_RETAINED_REQUESTS: usize = 1024;
 
-/// The client's end of the streams to one node, as a plain value: without a lock, tasks or a clock.
+/// The state machine of the streams to one node. It does no locking or I/O.
 ///
-/// It remembers each request from the time at which it is enqueued until the node has answered it, it is withdrawn, or its
-/// stream has ended. Whatever it remembers ends in one of these three ways, and only once.
+/// It tracks each request from the time it is enqueued. A request ends exactly once: it is
+/// answered, cancelled, or lost with its stream.
 #[derive(Debug)]
-pub(super) struct Pipeline {
+pub(super) struct StreamState {
     capacity: Capacity,
     queue: QueueState,
     /// Whether the current stream has been opened, or is being opened.
-    begun: bool,
-    /// The messages for which there is no room, first come first served. Later ones wait behind them.
-    line: VecDeque<(Frame, Sender)>,
+    is_started: bool,
+    /// Messages waiting for queue capacity, in FIFO order. New messages do not overtake them.
+    parked: VecDeque<(Frame, Sender)>,
     requests: HashMap<CallNumber, Request, HashCallNumber>,
     stragglers: Stragglers,
-    withdrawals: Withdrawals,
+    cancellations: Cancellations,
     /// Earlier streams that are still open. Their requests stay in `requests`.
     draining: Vec<DrainingStream>,
-    /// How many answers came after their calls were decided.
+    /// The number of replies that arrived after their calls were decided.
     late: u64,
-    unread: Unread,
+    unacked: Unacked,
 }
 
-/// A request that the node has yet to answer.
+/// An unanswered request.
 #[derive(Debug)]
 pub(crate) struct Request {
-    /// Who waits for the answer, and the node's index there. `None` once that call is decided.
-    inbox: Option<(Arc<Inbox>, usize)>,
+    /// The call's reply channel and the node's index in the call. `None` for a straggler.
+    channel: Option<(Arc<Inbox>, usize)>,
     /// When the call contacted the node.
-    made: Instant,
+    started: Instant,
     streams_replies: bool,
-    /// The stream that it is sent on, once it is enqueued. `None` again if that ended before.
+    /// The stream that carries the request. `None` if it is not enqueued yet, or if the stream
+    /// ended before sending it.
     stream: Option<StreamNumber>,
     /// Set while a shutdown waits for the request.
     drain: Option<TaskTrackerToken>,
 }
 
-/// Whom a message is from.
+/// The call that a message belongs to.
 #[derive(Debug)]
 pub(crate) enum Sender {
-    /// A call that waits for the answer.
+    /// A two-way call.
     Call(CallNumber, Request),
-    /// A one-way call. The receipt reports when the message is sent.
+    /// A one-way call, which is notified when the message is sent.
     OneWay(CallNumber, Receipt),
 }
 
-/// Whether a message is the first for its stream, which must be opened.
+/// Whether the caller must open the stream, because it enqueued the first message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use = "a stream that is not opened takes no messages"]
-pub(super) struct IsFirst(pub(super) bool);
+pub(super) struct NeedsOpen(pub(super) bool);
 
-/// Whether the node is told of calls that are withdrawn. It announces whether it supports that when a stream is opened.
+/// Whether the node supports cancellation, as announced in its response headers.
 #[derive(Debug)]
-enum Withdrawals {
-    /// It has not answered yet. It is told of these calls then.
-    Wait(Vec<CallNumber>),
-    Told,
-    Untold,
+enum Cancellations {
+    /// The headers have not arrived yet. Holds the calls cancelled in the meantime.
+    Unknown(Vec<CallNumber>),
+    Supported,
+    Unsupported,
 }
 
-/// What a message of the node is.
+/// The result of matching a received message to a request.
 #[derive(Debug)]
 pub(super) enum Answer {
-    /// The only answer to this request, which is [for](Request::answer) its call.
+    /// The reply to a unary request. The caller must [deliver](Request::answer) it.
     Only(Request),
-    /// One of several, which a call has.
+    /// A streamed reply, already delivered to its call.
     Delivered,
-    /// Its call was decided before.
+    /// The reply to a straggler.
     Late(Request),
-    /// The node has no such request to answer.
+    /// The message matches no request.
     Unexpected,
 }
 
-/// What was in flight when a stream ended.
+/// The work that was in flight when a stream ended.
 #[derive(Debug)]
-pub(super) struct Broken {
+pub(super) struct Interrupted {
     pub(super) requests: Vec<Request>,
-    /// Of the one-way messages that were not sent.
-    pub(super) receipts: Vec<Receipt>,
-    /// How many one-way messages were sent that the node may not have read.
+    /// The notifiers of unsent one-way messages.
+    pub(super) notifiers: Vec<Receipt>,
+    /// The number of sent but unconfirmed one-way messages.
     pub(super) one_way: u64,
-    /// Whether messages wait for the next stream.
-    pub(super) is_first: IsFirst,
+    /// Set if messages are waiting for the next stream.
+    pub(super) needs_open: NeedsOpen,
 }
 
 impl Sender {
@@ -121,36 +122,34 @@ impl Sender {
 }
 
 impl Request {
-    /// The request of a call, whose node at `index` is contacted at `made`.
+    /// Creates a call's request to the node at `index`.
     pub(crate) fn new(
-        inbox: &Arc<Inbox>,
+        channel: &Arc<Inbox>,
         index: usize,
-        made: Instant,
+        started: Instant,
         streams_replies: bool,
     ) -> Self {
         Self {
-            inbox: Some((Arc::clone(inbox), index)),
-            made,
+            channel: Some((Arc::clone(channel), index)),
+            started,
             streams_replies,
             stream: None,
             drain: None,
         }
     }
 
-    /// When the call contacted the node.
-    pub(super) fn made(&self) -> Instant {
-        self.made
+    pub(super) fn started(&self) -> Instant {
+        self.started
     }
 
-    /// Whether the node may reply more than once.
     pub(super) fn streams_replies(&self) -> bool {
         self.streams_replies
     }
 
-    /// Takes the only answer of the node to the call. Returns how long it took, if that is measured. Adds the reader to wake
-    /// to `woken`.
+    /// Delivers a unary reply to the call, and adds the caller's waker to `woken`. Returns the
+    /// latency if it is sampled.
     ///
-    /// It needs no lock on the pipeline, which has forgotten the request.
+    /// This runs without the stream's lock, because the request is no longer in the table.
     #[inline]
     pub(super) fn answer(
         &self,
@@ -158,173 +157,176 @@ impl Request {
         arrival: &Arrival,
         woken: &mut Vec<Waker>,
     ) -> Option<Duration> {
-        let (inbox, index) = self.inbox.as_ref()?;
-        if let Some(failure) = failure(inbox, message) {
-            woken.extend(inbox.push(*index, Event::Failed(failure)));
+        let (channel, index) = self.channel.as_ref()?;
+        if let Some(failure) = failure(channel, message) {
+            woken.extend(channel.push(*index, Event::Failed(failure)));
             return None;
         }
-        let latency = arrival.measured(self.made);
-        woken.extend(inbox.push_reply(*index, message.payload(), latency, arrival.server));
+        let latency = arrival.measured(self.started);
+        woken.extend(channel.push_reply(*index, message.payload(), latency, arrival.server));
         latency
     }
 
-    /// Fails the call on the node. Returns the reader to wake. If the call was decided before, returns the request, which
-    /// somebody has to report.
+    /// Fails the request and returns the caller's waker. A straggler has no caller, so it is
+    /// returned as `Err` for reporting.
     pub(super) fn fail(self, status: &Status) -> Result<Option<Waker>, Self> {
-        let Some((inbox, index)) = &self.inbox else {
+        let Some((channel, index)) = &self.channel else {
             return Err(self);
         };
         let failure = match self.stream {
             Some(_) => status.clone(),
             None => never_sent(status),
         };
-        Ok(inbox.push(*index, Event::Failed(failure)))
+        Ok(channel.push(*index, Event::Failed(failure)))
     }
 }
 
-impl Pipeline {
-    /// No requests yet. Up to `stragglers` decided calls may go on.
+impl StreamState {
+    /// Creates an empty state that allows up to `stragglers` stragglers.
     pub(super) fn new(capacity: Capacity, stragglers: usize, stream: StreamNumber) -> Self {
         Self {
             capacity,
             queue: QueueState::new(stream),
-            begun: false,
-            line: VecDeque::new(),
+            is_started: false,
+            parked: VecDeque::new(),
             requests: HashMap::default(),
             stragglers: Stragglers::new(stragglers),
-            withdrawals: Withdrawals::Wait(Vec::new()),
+            cancellations: Cancellations::Unknown(Vec::new()),
             draining: Vec::new(),
             late: 0,
-            unread: Unread::default(),
+            unacked: Unacked::default(),
         }
     }
 
-    /// What waits to be sent.
     pub(super) fn queue(&self) -> &QueueState {
         &self.queue
     }
 
-    /// The calls that wait for the node's answer.
+    /// Returns the ids of the undecided calls awaiting a reply.
     pub(super) fn waiting(&self) -> impl Iterator<Item = CallNumber> {
         let requests = self.requests.iter();
-        requests.filter_map(|(number, request)| request.inbox.as_ref().map(|_| *number))
+        requests.filter_map(|(number, request)| request.channel.as_ref().map(|_| *number))
     }
 
-    /// The decided calls that go on.
     pub(super) fn stragglers(&self) -> &Stragglers {
         &self.stragglers
     }
 
-    /// How many answers came after their calls were decided.
+    /// Returns the number of replies that arrived after their calls were decided.
     pub(super) fn late(&self) -> u64 {
         self.late
     }
 
-    /// Whether a message of `bytes` bytes has room.
+    /// Returns `true` if a message of `bytes` bytes can be enqueued now.
     #[inline]
     pub(super) fn has_room(&mut self, bytes: usize) -> bool {
-        self.line.is_empty() && self.queue.make_room(self.capacity, bytes)
+        self.parked.is_empty() && self.queue.make_room(self.capacity, bytes)
     }
 
-    /// The task that sends, if it waits for messages. Wake it after [`send`](Self::send), without the pipeline's lock.
+    /// Takes the writer's waker. Wake it after [`send`](Self::send), once the lock is released.
     #[inline]
     pub(super) fn take_sender(&mut self) -> Option<Waker> {
         self.queue.take_sender()
     }
 
-    /// Enqueues a message for which there [is room](Self::has_room).
+    /// Enqueues a message. The caller must have checked the capacity.
     #[inline]
-    pub(super) fn send(&mut self, frame: &Frame, sender: Sender) -> IsFirst {
-        match sender {
+    pub(super) fn send(&mut self, frame: &Frame, origin: Sender) -> NeedsOpen {
+        match origin {
             Sender::Call(number, mut request) => {
-                self.unread.add_request(number);
+                self.unacked.add_request(number);
                 request.stream = Some(self.queue.stream());
                 self.requests.insert(number, request);
                 self.queue.push(frame, Some(number), None);
             }
-            Sender::OneWay(number, receipt) => {
-                self.unread.add_one_way();
-                self.queue.push(frame, Some(number), Some(receipt));
+            Sender::OneWay(number, notifier) => {
+                self.unacked.add_one_way();
+                self.queue.push(frame, Some(number), Some(notifier));
             }
         }
-        IsFirst(!std::mem::replace(&mut self.begun, true))
+        NeedsOpen(!std::mem::replace(&mut self.is_started, true))
     }
 
-    /// Lets a message wait for room. It is enqueued when there is some, whether its caller looks or not.
-    pub(super) fn stand_in_line(&mut self, frame: Frame, sender: Sender) -> IsFirst {
-        self.line.push_back((frame.set_aside(), sender));
-        // There may be room again.
+    /// Parks a message until the queue has capacity. It is then enqueued even if its caller is not
+    /// polled.
+    pub(super) fn park(&mut self, frame: Frame, origin: Sender) -> NeedsOpen {
+        self.parked.push_back((frame.set_aside(), origin));
+        // Capacity may have been freed since the caller checked.
         self.admit()
     }
 
-    /// Removes a message that waits for room. Whoever calls this admits those behind it, which may be smaller.
-    fn leave_line(&mut self, number: CallNumber) {
-        let mut line = self.line.iter();
-        if let Some(index) = line.position(|(_, sender)| sender.number() == number) {
-            self.line.remove(index);
+    /// Removes a parked message. The caller must then call `admit`, since smaller messages behind
+    /// it may fit.
+    fn remove_parked(&mut self, number: CallNumber) {
+        let mut parked = self.parked.iter();
+        if let Some(index) = parked.position(|(_, origin)| origin.number() == number) {
+            self.parked.remove(index);
         }
     }
 
-    /// Enqueues the waiting messages that have room now.
-    fn admit(&mut self) -> IsFirst {
-        let mut is_first = false;
-        while let Some(first) = self.line.front()
+    /// Enqueues the parked messages that now fit.
+    fn admit(&mut self) -> NeedsOpen {
+        let mut needs_open = false;
+        while let Some(first) = self.parked.front()
             && let len = first.0.as_slice().len()
             && self.queue.make_room(self.capacity, len)
-            && let Some((frame, sender)) = self.line.pop_front()
+            && let Some((frame, origin)) = self.parked.pop_front()
         {
-            is_first |= self.send(&frame, sender).0;
+            needs_open |= self.send(&frame, origin).0;
             self.queue.wake();
         }
-        IsFirst(is_first)
+        NeedsOpen(needs_open)
     }
 
-    /// Takes the next burst of messages for `stream`. Ready with false when the stream has ended.
+    /// Takes the next batch of messages for `stream`. Returns `false` once the stream has ended.
     #[inline]
     pub(super) fn poll_take(
         &mut self,
         stream: StreamNumber,
-        burst: &mut Burst,
+        batch: &mut Burst,
         cx: &mut Context<'_>,
     ) -> Poll<bool> {
         if let Some(draining) = self.draining(stream) {
-            return draining.queue.poll_take(stream, burst, cx);
+            return draining.queue.poll_take(stream, batch, cx);
         }
         let before = self.queue.bytes();
-        let taken = self.queue.poll_take(stream, burst, cx);
-        if self.unread.add_frame(before - self.queue.bytes()) {
-            burst.pad(SMALL);
+        let taken = self.queue.poll_take(stream, batch, cx);
+        if self.unacked.add_frame(before - self.queue.bytes()) {
+            batch.pad(SMALL_FRAME_BYTES);
         }
-        if !self.line.is_empty() {
+        if !self.parked.is_empty() {
             // The stream is open.
             let _ = self.admit();
         }
         taken
     }
 
-    /// Begins the next stream without a message, unless it has begun. `None` if there will be no more messages.
-    pub(super) fn begin(&mut self) -> Option<IsFirst> {
+    /// Starts the stream without a message, unless it is already started. Returns `None` if the
+    /// queue is closed.
+    pub(super) fn begin(&mut self) -> Option<NeedsOpen> {
         let is_open = !self.queue.is_closed();
-        is_open.then(|| IsFirst(!std::mem::replace(&mut self.begun, true)))
+        is_open.then(|| NeedsOpen(!std::mem::replace(&mut self.is_started, true)))
     }
 
-    /// Notes that the node has opened the stream, and whether it supports the extensions of the protocol.
+    /// Records that the node accepted the stream, and sends buffered cancellations if it supports
+    /// them.
     pub(super) fn open(&mut self, is_extended: bool) {
-        let now = match is_extended {
-            true => Withdrawals::Told,
-            false => Withdrawals::Untold,
+        let now = if is_extended {
+            Cancellations::Supported
+        } else {
+            Cancellations::Unsupported
         };
-        if let Withdrawals::Wait(numbers) = std::mem::replace(&mut self.withdrawals, now)
+        if let Cancellations::Unknown(numbers) = std::mem::replace(&mut self.cancellations, now)
             && is_extended
         {
             for number in numbers {
-                self.tell(self.queue.stream(), number);
+                self.send_cancel(self.queue.stream(), number);
             }
         }
     }
 
-    /// Finds the request that a message of the node answers. If the node may reply more than once, also takes the message to
-    /// its call, and adds the reader to wake to `woken`.
+    /// Matches a received message to its request. A streamed reply is also delivered, and its
+    /// caller's waker is added to `woken`.
     #[inline]
     pub(super) fn answer(
         &mut self,
@@ -339,11 +341,11 @@ impl Pipeline {
             return Answer::Unexpected;
         };
         if request.get().streams_replies {
-            return self.answer_one_of_many(number, message, arrival, woken);
+            return self.answer_streamed(number, message, arrival, woken);
         }
         let request = request.remove();
-        self.note_end(number, &request, RequestEnd::of(message));
-        if request.inbox.is_some() {
+        self.record_end(number, &request, RequestEnd::of(message));
+        if request.channel.is_some() {
             return Answer::Only(request);
         }
         self.stragglers.end(&self.requests);
@@ -351,9 +353,9 @@ impl Pipeline {
         Answer::Late(request)
     }
 
-    /// The same for a node that may reply more than once.
+    /// Matches and delivers a message of a method that streams replies.
     #[cold]
-    fn answer_one_of_many(
+    fn answer_streamed(
         &mut self,
         number: CallNumber,
         message: &StreamMessage<'_>,
@@ -363,9 +365,9 @@ impl Pipeline {
         let Some(request) = self.requests.get(&number) else {
             return Answer::Unexpected;
         };
-        let Some((inbox, index)) = &request.inbox else {
+        let Some((channel, index)) = &request.channel else {
             let late = Request {
-                inbox: None,
+                channel: None,
                 drain: None,
                 ..*request
             };
@@ -375,12 +377,17 @@ impl Pipeline {
             self.late += 1;
             return Answer::Late(late);
         };
-        let event = match failure(inbox, message) {
+        let event = match failure(channel, message) {
             Some(failure) => Event::Failed(failure),
             None if message.has(END) => Event::End,
             None => {
-                let latency = arrival.measured(request.made);
-                match inbox.push_one_reply(*index, message.payload(), latency, arrival.server) {
+                let latency = arrival.measured(request.started);
+                match channel.push_streamed_reply(
+                    *index,
+                    message.payload(),
+                    latency,
+                    arrival.server,
+                ) {
                     Ok(reader) => {
                         woken.extend(reader);
                         return Answer::Delivered;
@@ -389,7 +396,7 @@ impl Pipeline {
                 }
             }
         };
-        woken.extend(inbox.push(*index, event));
+        woken.extend(channel.push(*index, event));
         self.end_replies(number, message);
         Answer::Delivered
     }
@@ -404,59 +411,63 @@ impl Pipeline {
         }
     }
 
-    /// Lets a decided call go on at the node until it is answered, within the limit and until `deadline`.
-    pub(super) fn let_go(&mut self, number: CallNumber, deadline: Deadline) -> Alarm {
+    /// Turns a decided call into a straggler until `deadline`. Cancels the oldest straggler if
+    /// there are too many.
+    pub(super) fn let_go(&mut self, number: CallNumber, deadline: Deadline) -> TimerChange {
         let Some(request) = self.requests.get_mut(&number) else {
-            return Alarm::Same;
+            return TimerChange::Same;
         };
-        request.inbox = None;
-        let alarm = self.stragglers.begin(number, deadline);
+        request.channel = None;
+        let timer = self.stragglers.begin(number, deadline);
         if let Some(oldest) = self.stragglers.excess(&self.requests) {
             self.cancel(oldest);
         }
-        alarm
+        timer
     }
 
-    /// Withdraws a call, and tells the node if that supports it. Returns the request if the node had yet to answer it.
+    /// Cancels a call, and notifies the node if it supports cancellation. Returns the request if it
+    /// was unanswered.
     pub(super) fn cancel(&mut self, number: CallNumber) -> Option<Request> {
         let request = self.forget(number);
         if request.is_none() {
-            self.leave_line(number);
+            self.remove_parked(number);
         }
-        self.take_out(number);
+        self.remove_queued(number);
         let current = self.queue.stream();
         let stream = request.as_ref().and_then(|it| it.stream).unwrap_or(current);
-        match &mut self.withdrawals {
+        match &mut self.cancellations {
             // Only servers that support cancellation have draining streams.
-            _ if stream != current => self.tell(stream, number),
-            Withdrawals::Wait(numbers) if numbers.len() < WITHDRAWALS => numbers.push(number),
-            Withdrawals::Told => self.tell(stream, number),
-            Withdrawals::Wait(_) | Withdrawals::Untold => {}
+            _ if stream != current => self.send_cancel(stream, number),
+            Cancellations::Unknown(numbers) if numbers.len() < MAX_BUFFERED_CANCELLATIONS => {
+                numbers.push(number)
+            }
+            Cancellations::Supported => self.send_cancel(stream, number),
+            Cancellations::Unknown(_) | Cancellations::Unsupported => {}
         }
         request
     }
 
-    /// Removes a one-way message, if it is in the queue or waits for room there.
+    /// Removes a queued or parked one-way message.
     pub(super) fn withdraw(&mut self, number: CallNumber) {
-        self.leave_line(number);
-        self.take_out(number);
+        self.remove_parked(number);
+        self.remove_queued(number);
     }
 
     /// Removes a message from the queue, if it is there.
-    fn take_out(&mut self, number: CallNumber) {
+    fn remove_queued(&mut self, number: CallNumber) {
         self.queue.withdraw(number);
-        // The stream is open if messages wait for room.
+        // Messages are parked only while the stream is open.
         let _ = self.admit();
     }
 
-    /// Tells the node that a call is withdrawn.
-    fn tell(&mut self, stream: StreamNumber, number: CallNumber) {
+    /// Sends a cancellation on `stream`.
+    fn send_cancel(&mut self, stream: StreamNumber, number: CallNumber) {
         let cancel = Head {
             number: number.get(),
             entry: Some((CANCEL, "")),
             ..Head::default()
         };
-        // It is never too large.
+        // Encoding fails only for oversized messages.
         if let Ok(frame) = cancel.alone() {
             self.notify(stream, &frame);
         }
@@ -472,17 +483,20 @@ impl Pipeline {
         }
     }
 
-    /// Ends the current stream once it has taken what is enqueued. There will be no more messages.
+    /// Half-closes the current stream after the queued messages have been sent.
     pub(super) fn close(&mut self) {
         self.queue.close();
     }
 
     /// Adds the requests in flight to `tracker`, except those with streamed replies, which may never end.
     pub(super) fn track_calls(&mut self, tracker: &TaskTracker) {
-        let waiting = self.line.iter_mut().filter_map(|(_, sender)| match sender {
-            Sender::Call(_, request) => Some(request),
-            Sender::OneWay(..) => None,
-        });
+        let waiting = self
+            .parked
+            .iter_mut()
+            .filter_map(|(_, origin)| match origin {
+                Sender::Call(_, request) => Some(request),
+                Sender::OneWay(..) => None,
+            });
         for request in self.requests.values_mut().chain(waiting) {
             request.drain = (!request.streams_replies).then(|| tracker.token());
         }
@@ -491,28 +505,28 @@ impl Pipeline {
     /// Returns the number of unconfirmed one-way messages, queued or sent, of the current stream.
     pub(super) fn unconfirmed(&self) -> usize {
         let waiting = self
-            .line
+            .parked
             .iter()
-            .filter(|(_, sender)| matches!(sender, Sender::OneWay(..)));
-        waiting.count() + self.unread.one_way() as usize
+            .filter(|(_, origin)| matches!(origin, Sender::OneWay(..)));
+        waiting.count() + self.unacked.one_way() as usize
     }
 
     /// Returns the number of unconfirmed one-way messages of the draining streams.
     pub(super) fn unconfirmed_on_draining(&self) -> usize {
         self.draining
             .iter()
-            .map(|stream| stream.unread.one_way() as usize)
+            .map(|stream| stream.unacked.one_way() as usize)
             .sum()
     }
 
     /// Enqueues a request whose reply confirms all earlier one-way messages.
-    pub(super) fn send_barrier(&mut self, frame: Frame, sender: Sender) -> IsFirst {
-        self.unread.reset_probe();
-        self.stand_in_line(frame, sender)
+    pub(super) fn send_barrier(&mut self, frame: Frame, origin: Sender) -> NeedsOpen {
+        self.unacked.reset_probe();
+        self.park(frame, origin)
     }
 
-    /// Whether a stream that was retired has not ended.
-    pub(super) fn has_retired(&self) -> bool {
+    /// Returns `true` if an earlier stream is still draining.
+    pub(super) fn has_draining(&self) -> bool {
         !self.draining.is_empty()
     }
 
@@ -524,41 +538,41 @@ impl Pipeline {
             .find(|it| it.queue.stream() == stream)
     }
 
-    /// Lets the `stream` end, because its connection retires: the node still answers what it was sent. What has not been sent
-    /// is for the stream `next`, which has to be opened now.
-    pub(super) fn retire(&mut self, stream: StreamNumber, next: StreamNumber) -> IsFirst {
+    /// Starts to drain `stream` after a GOAWAY. Unsent messages move to the stream `next`, which
+    /// the caller must open.
+    pub(super) fn start_drain(&mut self, stream: StreamNumber, next: StreamNumber) -> NeedsOpen {
         if self.queue.stream() != stream || self.queue.is_closed() {
-            return IsFirst(false);
+            return NeedsOpen(false);
         }
         for number in self.queue.numbers() {
             if let Some(request) = self.requests.get_mut(&number) {
                 request.stream = Some(next);
             }
         }
-        let unread = self.unread.retire(self.queue.numbers());
+        let unacked = self.unacked.start_drain(self.queue.numbers());
         let in_flight = self
             .requests
             .values()
             .filter(|it| it.stream == Some(stream));
         let queue = self.queue.hand_over(next);
         self.draining
-            .push(DrainingStream::new(queue, unread, in_flight.count()));
-        self.withdrawals = Withdrawals::Wait(Vec::new());
-        IsFirst(true)
+            .push(DrainingStream::new(queue, unacked, in_flight.count()));
+        self.cancellations = Cancellations::Unknown(Vec::new());
+        NeedsOpen(true)
     }
 
     /// Records that the node ended `stream` with OK. If the client had sent its last request, all of them were handled.
     pub(super) fn complete(&mut self, stream: StreamNumber) {
         if let Some(draining) = self.draining(stream) {
-            draining.unread = Unread::default();
+            draining.unacked = Unacked::default();
         } else if self.queue.is_closed() && self.queue.len() == 0 {
-            self.unread = Unread::default();
+            self.unacked = Unacked::default();
         }
     }
 
-    /// Forgets what is in flight on `stream`, which has ended, and returns it. If it is the current one, messages that wait
-    /// for room, and those that are sent from now on, are for the stream `next`.
-    pub(super) fn break_off(&mut self, stream: StreamNumber, next: StreamNumber) -> Broken {
+    /// Removes and returns the work in flight on the ended `stream`. If it was the current stream,
+    /// parked and future messages go to `next`.
+    pub(super) fn fail_stream(&mut self, stream: StreamNumber, next: StreamNumber) -> Interrupted {
         let on_it = |_: &CallNumber, request: &mut Request| request.stream == Some(stream);
         // Sorted, so that calls fail in a reproducible order.
         let mut broken: BTreeMap<_, _> = self.requests.extract_if(on_it).collect();
@@ -570,92 +584,92 @@ impl Pipeline {
             }
         }
         let requests: Vec<_> = broken.into_values().collect();
-        for _ in requests.iter().filter(|request| request.inbox.is_none()) {
+        for _ in requests.iter().filter(|request| request.channel.is_none()) {
             self.stragglers.end(&self.requests);
         }
         if self.queue.stream() != stream {
             let ended = self
                 .draining
                 .extract_if(.., |it| it.queue.stream() == stream);
-            return Broken {
+            return Interrupted {
                 requests,
-                receipts: Vec::new(),
+                notifiers: Vec::new(),
                 one_way: ended.map(DrainingStream::end).sum(),
-                is_first: IsFirst(false),
+                needs_open: NeedsOpen(false),
             };
         }
         self.requests.shrink_to_fit();
-        self.begun = false;
-        self.withdrawals = Withdrawals::Wait(Vec::new());
-        let receipts = self.queue.end_stream(next);
-        Broken {
+        self.is_started = false;
+        self.cancellations = Cancellations::Unknown(Vec::new());
+        let notifiers = self.queue.end_stream(next);
+        Interrupted {
             requests,
-            one_way: (self.unread.end_stream()).saturating_sub(receipts.len() as u64),
-            receipts,
-            is_first: self.admit(),
+            one_way: (self.unacked.end_stream()).saturating_sub(notifiers.len() as u64),
+            notifiers,
+            needs_open: self.admit(),
         }
     }
 
-    /// Withdraws the decided calls whose deadlines have passed at `now`, and returns them.
+    /// Cancels and returns the stragglers that have expired at `now`.
     pub(super) fn expire(&mut self, now: Instant) -> Vec<Request> {
         let late = self.stragglers.passed(now, &self.requests).into_iter();
         late.filter_map(|number| self.cancel(number)).collect()
     }
 
-    /// Notes that a request is answered, or forgotten.
+    /// Updates the accounting of the request's stream when the request ends.
     #[inline]
-    fn note_end(&mut self, number: CallNumber, request: &Request, end: RequestEnd) {
+    fn record_end(&mut self, number: CallNumber, request: &Request, end: RequestEnd) {
         match request.stream.and_then(|stream| self.draining(stream)) {
             Some(draining) => {
-                draining.unread.end_request(number, end);
+                draining.unacked.end_request(number, end);
                 draining.end_request();
             }
-            None => self.unread.end_request(number, end),
+            None => self.unacked.end_request(number, end),
         }
     }
 
-    /// Forgets a request, if the node has yet to answer it.
+    /// Removes an unanswered request from the table.
     fn forget(&mut self, number: CallNumber) -> Option<Request> {
         let request = self.requests.remove(&number)?;
-        self.note_end(number, &request, RequestEnd::Forgotten);
-        if request.inbox.is_none() {
+        self.record_end(number, &request, RequestEnd::Forgotten);
+        if request.channel.is_none() {
             self.stragglers.end(&self.requests);
         }
         if self.requests.is_empty() {
-            self.requests.shrink_to(KEPT);
+            self.requests.shrink_to(MAX_RETAINED_REQUESTS);
         }
         Some(request)
     }
 }
 
-/// Why a message fails the call that it answers, if it does.
+/// Returns the error if `message` has an error status or names the wrong method.
 #[inline]
-fn failure(inbox: &Inbox, message: &StreamMessage<'_>) -> Option<Status> {
+fn failure(channel: &Inbox, message: &StreamMessage<'_>) -> Option<Status> {
     let failure = message.failure();
-    failure.or_else(|| (!inbox.is_of_method(message.method())).then(|| inbox.other_method()))
+    failure.or_else(|| (!channel.is_of_method(message.method())).then(|| channel.other_method()))
 }
 
-/// When the messages arrived that are being delivered.
+/// The timing and source of a batch of received messages.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Arrival {
-    /// When the stream began to take requests.
+    /// When the stream started sending requests.
     pub(crate) opened: Instant,
     pub(crate) at: Instant,
-    /// Whether the latency of the next reply is measured. To measure each of many that arrive together would be felt.
+    /// Whether to sample the next reply's latency. Sampling every reply of a batch has a measurable
+    /// cost.
     pub(crate) is_measured: bool,
     /// The server at the other end of the stream, if it is known.
     pub(crate) server: Option<ServerId>,
 }
 
 impl Arrival {
-    /// The node's latency for a request that was sent at `sent`, if it is to be measured.
+    /// Returns the latency of a request sent at `sent`, if this reply is sampled.
     #[inline]
     pub(super) fn measured(&self, sent: Instant) -> Option<Duration> {
         self.is_measured.then(|| self.latency(sent))
     }
 
-    /// The node's latency for a request that was sent at `sent`. The time that a request waited for the stream to open
-    /// does not count.
+    /// Returns the latency of a request sent at `sent`, excluding the wait for the stream to open.
     fn latency(&self, sent: Instant) -> Duration {
         self.at.saturating_duration_since(sent.max(self.opened))
     }

@@ -1,4 +1,4 @@
-//! Decided calls that go on at a node which has not answered yet.
+//! Stragglers on a node stream: unanswered requests of calls that are already decided.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -8,29 +8,29 @@ use super::state::Request;
 use crate::rpc::Deadline;
 use crate::wire::{CallNumber, HashCallNumber};
 
-/// How many numbers are kept beyond twice those of the calls that go on.
-const KEPT: usize = 1024;
+/// The slack for stale entries. The list is compacted when it exceeds twice the number of
+/// stragglers plus this value.
+const MAX_STALE_ENTRIES: usize = 1024;
 
-/// Which of the requests in flight to a node are of decided calls. Nobody waits for their answers, so their number is
-/// limited: beyond that, each new one replaces the oldest.
+/// The stragglers at one node. No caller waits for them, so their number is limited: at the limit,
+/// a new straggler evicts the oldest.
 #[derive(Debug)]
 pub(super) struct Stragglers {
     limit: usize,
-    /// How many there are.
     len: usize,
-    /// Their numbers and deadlines, and some of calls that have ended, in the order of their decisions.
+    /// Call ids and deadlines in order of decision. Entries of ended calls are removed lazily.
     oldest_first: VecDeque<(CallNumber, Deadline)>,
-    /// The deadline that somebody waits for.
-    pub(super) alarm: Option<Instant>,
+    /// When the expiry timer fires, if it is running.
+    pub(super) timer: Option<Instant>,
 }
 
-/// What a further straggler means for who waits for their deadlines.
+/// The change that a new straggler requires of the expiry timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Alarm {
+pub(super) enum TimerChange {
     Same,
-    /// There is a deadline to wait for, and there was none.
+    /// The timer must be started.
     New,
-    /// There is an earlier one.
+    /// The timer must fire earlier.
     Earlier,
 }
 
@@ -42,11 +42,10 @@ impl Stragglers {
             limit,
             len: 0,
             oldest_first: VecDeque::new(),
-            alarm: None,
+            timer: None,
         }
     }
 
-    /// How many there are.
     #[cfg(feature = "metrics")]
     pub(super) fn len(&self) -> usize {
         self.len
@@ -54,36 +53,36 @@ impl Stragglers {
 
     /// Adds a call that was decided.
     #[inline]
-    pub(super) fn begin(&mut self, number: CallNumber, deadline: Deadline) -> Alarm {
+    pub(super) fn begin(&mut self, number: CallNumber, deadline: Deadline) -> TimerChange {
         self.len += 1;
         self.oldest_first.push_back((number, deadline));
-        match (deadline.instant(), self.alarm) {
+        match (deadline.instant(), self.timer) {
             (Some(at), None) if self.limit > 0 => {
-                self.alarm = Some(at);
-                Alarm::New
+                self.timer = Some(at);
+                TimerChange::New
             }
-            (Some(at), Some(alarm)) if at < alarm => {
-                self.alarm = Some(at);
-                Alarm::Earlier
+            (Some(at), Some(timer)) if at < timer => {
+                self.timer = Some(at);
+                TimerChange::Earlier
             }
-            _ => Alarm::Same,
+            _ => TimerChange::Same,
         }
     }
 
-    /// Notes that one has ended, and is not among the `requests` any more.
+    /// Records the end of a straggler, which must already be removed from `requests`.
     #[inline]
     pub(super) fn end(&mut self, requests: &Requests) {
         self.len -= 1;
         if self.len == 0 {
             self.oldest_first.clear();
-            self.oldest_first.shrink_to(KEPT);
-        } else if self.oldest_first.len() > 2 * self.len + KEPT {
+            self.oldest_first.shrink_to(MAX_STALE_ENTRIES);
+        } else if self.oldest_first.len() > 2 * self.len + MAX_STALE_ENTRIES {
             self.oldest_first
                 .retain(|(number, _)| requests.contains_key(number));
         }
     }
 
-    /// The oldest, if there are too many.
+    /// Returns the oldest straggler if the limit is exceeded.
     #[inline]
     pub(super) fn excess(&mut self, requests: &Requests) -> Option<CallNumber> {
         if self.len <= self.limit {
@@ -94,17 +93,18 @@ impl Stragglers {
             .find(|number| requests.contains_key(number))
     }
 
-    /// Those whose deadlines have passed at `now`. The next deadline is waited for from now on.
+    /// Returns the stragglers that have expired at `now`, and sets the timer to the next deadline.
     pub(super) fn passed(&mut self, now: Instant, requests: &Requests) -> Vec<CallNumber> {
-        self.alarm = None;
+        self.timer = None;
         let mut passed = Vec::new();
         for (number, deadline) in &self.oldest_first {
             let Some(at) = deadline.instant().filter(|_| requests.contains_key(number)) else {
                 continue;
             };
-            match at <= now {
-                true => passed.push(*number),
-                false => self.alarm = Some(self.alarm.map_or(at, |alarm| alarm.min(at))),
+            if at <= now {
+                passed.push(*number)
+            } else {
+                self.timer = Some(self.timer.map_or(at, |timer| timer.min(at)))
             }
         }
         passed

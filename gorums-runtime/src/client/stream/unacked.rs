@@ -1,31 +1,33 @@
-//! What a node may not have read yet.
+//! Accounting of sent data that the node has not yet acknowledged with a reply.
 
 use tonic::Code;
 
 use crate::wire::{CallNumber, StreamMessage};
 
-/// The bytes from which on h2 does not count a frame as small. What an unread frame lacks counts against its connection,
-/// which is closed in the end.
-pub(super) const SMALL: usize = 256;
+/// h2 0.4 charges `256 - len` bytes for each buffered DATA frame shorter than 256 bytes, and closes
+/// the connection when the total is too high.
+pub(super) const SMALL_FRAME_BYTES: usize = 256;
 
-/// How much unread small frames may lack together. After that, no frame is small, and HTTP/2's flow control holds the client
-/// back before the connection is closed. With the least window that servers have, it is closed at 512 KiB.
-const LACKING: u64 = 128 * 1024;
+/// The limit on that charge for unacknowledged frames. Beyond it, frames are padded, so that flow
+/// control stops the client first. With the smallest server window, h2 closes the connection at 512
+/// KiB.
+const MAX_OVERHEAD_BYTES: u64 = 128 * 1024;
 
-/// What a node may not have read yet, as far as its answers show. It reads a stream in order.
+/// The data that the node may not have read yet. The node reads in order, so a reply acknowledges
+/// everything before its request.
 #[derive(Debug, Default)]
-pub(super) struct Unread {
+pub(super) struct Unacked {
     sent: Sent,
     read: Sent,
-    /// A request without an answer yet, and what was sent before it.
+    /// An unanswered request, and the totals that its reply will acknowledge.
     probe: Option<(CallNumber, Sent)>,
 }
 
-/// What was sent so far.
+/// Running totals of one stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Sent {
-    /// What the small frames have lacked.
-    lacking: u64,
+    /// h2's charge for small frames, in bytes.
+    overhead: u64,
     /// The number of one-way messages.
     one_way: u64,
 }
@@ -37,7 +39,7 @@ pub(super) enum RequestEnd {
     Dispatched,
     /// The node has read all earlier messages. They may still be in its backlog, since a rejection can overtake them.
     Rejected,
-    /// The request tells nothing.
+    /// The request ended without a reply, so it acknowledges nothing.
     Forgotten,
 }
 
@@ -51,13 +53,12 @@ impl RequestEnd {
     }
 }
 
-impl Unread {
-    /// Notes that a one-way message is enqueued.
+impl Unacked {
     pub(super) fn add_one_way(&mut self) {
         self.sent.one_way += 1;
     }
 
-    /// Notes that a request is enqueued.
+    /// Records an enqueued request, and makes it the probe if one is needed.
     #[inline]
     pub(super) fn add_request(&mut self, number: CallNumber) {
         if self.probe.is_none() && self.sent != self.read {
@@ -65,20 +66,20 @@ impl Unread {
         }
     }
 
-    /// Notes that a frame of `bytes` bytes is sent. Returns whether it has to be padded.
+    /// Records a DATA frame of `bytes` bytes. Returns `true` if it must be padded.
     #[inline]
     pub(super) fn add_frame(&mut self, bytes: usize) -> bool {
-        if !(1..SMALL).contains(&bytes) {
+        if !(1..SMALL_FRAME_BYTES).contains(&bytes) {
             return false;
         }
-        if self.sent.lacking - self.read.lacking >= LACKING {
+        if self.sent.overhead - self.read.overhead >= MAX_OVERHEAD_BYTES {
             return true;
         }
-        self.sent.lacking += (SMALL - bytes) as u64;
+        self.sent.overhead += (SMALL_FRAME_BYTES - bytes) as u64;
         false
     }
 
-    /// Notes that a request is answered, or forgotten.
+    /// Records the end of a request. If it is the probe, its reply acknowledges earlier data.
     #[inline]
     pub(super) fn end_request(&mut self, number: CallNumber, end: RequestEnd) {
         if let Some((probe, sent)) = self.probe
@@ -87,25 +88,25 @@ impl Unread {
             self.probe = None;
             match end {
                 RequestEnd::Dispatched => self.read = sent,
-                RequestEnd::Rejected => self.read.lacking = sent.lacking,
+                RequestEnd::Rejected => self.read.overhead = sent.overhead,
                 RequestEnd::Forgotten => {}
             }
         }
     }
 
-    /// Notes that the messages with these numbers, the last that were enqueued, are for the next stream, as all later ones
-    /// are. Returns what the node may not have read of the others.
-    pub(super) fn retire(&mut self, unsent: impl Iterator<Item = CallNumber>) -> Self {
-        let mut retired = std::mem::take(self);
+    /// Splits the accounting at a GOAWAY. `self` keeps the `unsent` messages for the next stream,
+    /// and the result covers the draining stream.
+    pub(super) fn start_drain(&mut self, unsent: impl Iterator<Item = CallNumber>) -> Self {
+        let mut draining = std::mem::take(self);
         for number in unsent {
             if number.one_way_index().is_some() {
                 self.add_one_way();
             }
-            // Its answer says nothing of the retired stream.
-            retired.end_request(number, RequestEnd::Forgotten);
+            // Its reply will not acknowledge anything on the draining stream.
+            draining.end_request(number, RequestEnd::Forgotten);
         }
-        retired.sent.one_way = retired.sent.one_way.saturating_sub(self.sent.one_way);
-        retired
+        draining.sent.one_way = draining.sent.one_way.saturating_sub(self.sent.one_way);
+        draining
     }
 
     /// Returns the number of one-way messages that the node has not confirmed.
@@ -119,7 +120,7 @@ impl Unread {
         self.probe = None;
     }
 
-    /// Notes that the stream has ended. Returns how many one-way messages may be lost.
+    /// Resets the accounting at the end of a stream. Returns how many one-way messages may be lost.
     pub(super) fn end_stream(&mut self) -> u64 {
         let lost = self.one_way();
         *self = Self::default();

@@ -18,8 +18,8 @@ const CAPACITY: Capacity = Capacity {
     bytes: 1000,
 };
 
-fn pipeline(stragglers: usize) -> Pipeline {
-    Pipeline::new(CAPACITY, stragglers, StreamNumber::FIRST)
+fn state(stragglers: usize) -> StreamState {
+    StreamState::new(CAPACITY, stragglers, StreamNumber::FIRST)
 }
 
 fn frame(number: CallNumber, payload: usize) -> Frame {
@@ -53,30 +53,30 @@ fn arrival() -> Arrival {
 /// A call that waits for the answer of one node.
 struct Call {
     number: CallNumber,
-    inbox: Arc<Inbox>,
-    mail: Mail,
+    channel: Arc<Inbox>,
+    batch: Mail,
 }
 
 impl Call {
     fn new(index: u64, method: &'static MethodDescriptor) -> Self {
-        let (inbox, mail) = Inbox::new(method, 1, ReplyLimit::default());
+        let (channel, batch) = Inbox::new(method, 1, ReplyLimit::default());
         Self {
             number: number(index),
-            inbox,
-            mail,
+            channel,
+            batch,
         }
     }
 
-    fn sender(&self) -> Sender {
-        let streams = self.inbox.is_of_method(b"proto.Storage.Watch");
-        let request = Request::new(&self.inbox, 0, now(), streams);
+    fn origin(&self) -> Sender {
+        let streams = self.channel.is_of_method(b"proto.Storage.Watch");
+        let request = Request::new(&self.channel, 0, now(), streams);
         Sender::Call(self.number, request)
     }
 
-    /// What has arrived: a reply, an end, or the code of a failure.
+    /// Takes the received events as strings: "reply", "end" or an error code.
     fn events(&mut self) -> Vec<String> {
-        self.inbox.take(&mut self.mail);
-        let events = std::iter::from_fn(|| self.mail.next());
+        self.channel.take(&mut self.batch);
+        let events = std::iter::from_fn(|| self.batch.next());
         let name = |(_, event)| match event {
             Event::Reply { .. } => "reply".to_string(),
             Event::End => "end".to_string(),
@@ -86,15 +86,15 @@ impl Call {
     }
 }
 
-/// The numbers of the messages that are sent next. Those that withdraw a call are negative.
-fn sent(pipeline: &mut Pipeline) -> Vec<i64> {
-    let (mut burst, stream) = (Burst::default(), pipeline.queue().stream());
+/// Drains the queue and returns the call ids, negated for cancellations.
+fn sent(state: &mut StreamState) -> Vec<i64> {
+    let (mut batch, stream) = (Burst::default(), state.queue().stream());
     let mut cx = Context::from_waker(Waker::noop());
     let mut all = Vec::new();
-    while pipeline.queue().len() > 0 {
-        // It may let others add theirs first.
-        if pipeline.poll_take(stream, &mut burst, &mut cx).is_ready() {
-            all.extend(numbers(burst.send()));
+    while state.queue().len() > 0 {
+        // The queue may yield once to batch more messages.
+        if state.poll_take(stream, &mut batch, &mut cx).is_ready() {
+            all.extend(numbers(batch.send()));
         }
     }
     all
@@ -112,20 +112,20 @@ fn numbers(bytes: Bytes) -> Vec<i64> {
 }
 
 /// Answers a request: with a reply, the last of a stream, or a failure.
-fn answer(pipeline: &mut Pipeline, number: CallNumber, method: &[u8], what: &str) -> &'static str {
+fn answer(state: &mut StreamState, number: CallNumber, method: &[u8], kind: &str) -> &'static str {
     let status = RpcStatus::of(&Status::aborted("no"));
     let head = Head {
         number: number.get(),
         method: Some(MethodName::Received(method)),
-        status: (what == "fail").then_some(&status),
-        entry: (what == "end").then_some((END, "")),
+        status: (kind == "fail").then_some(&status),
+        entry: (kind == "end").then_some((END, "")),
         ..Head::default()
     };
     let frame = head.with(&"a reply".to_string()).expect("it is small");
     let bytes = Bytes::copy_from_slice(&frame.as_slice()[5..]);
     let message = StreamMessage::decode(&bytes, &bytes).expect("it is well-formed");
     let mut woken = Vec::new();
-    match pipeline.answer(&message, &arrival(), &mut woken) {
+    match state.answer(&message, &arrival(), &mut woken) {
         Answer::Only(request) => {
             request.answer(&message, &arrival(), &mut woken);
             "delivered"
@@ -136,54 +136,51 @@ fn answer(pipeline: &mut Pipeline, number: CallNumber, method: &[u8], what: &str
     }
 }
 
-fn reply(pipeline: &mut Pipeline, number: CallNumber) -> &'static str {
-    answer(pipeline, number, b"proto.Storage.Read", "reply")
+fn reply(state: &mut StreamState, number: CallNumber) -> &'static str {
+    answer(state, number, b"proto.Storage.Read", "reply")
 }
 
 #[test]
 fn a_request_is_answered_once() {
-    let mut pipeline = pipeline(10);
+    let mut state = state(10);
     let mut call = Call::new(0, &READ);
-    assert!(pipeline.has_room(1));
-    assert!(pipeline.send(&frame(call.number, 1), call.sender()).0);
-    assert_eq!(pipeline.waiting().count(), 1);
-    assert_eq!(sent(&mut pipeline), [1]);
-    assert_eq!(reply(&mut pipeline, number(1)), "unexpected");
-    assert_eq!(reply(&mut pipeline, call.number), "delivered");
-    assert_eq!(reply(&mut pipeline, call.number), "unexpected");
+    assert!(state.has_room(1));
+    assert!(state.send(&frame(call.number, 1), call.origin()).0);
+    assert_eq!(state.waiting().count(), 1);
+    assert_eq!(sent(&mut state), [1]);
+    assert_eq!(reply(&mut state, number(1)), "unexpected");
+    assert_eq!(reply(&mut state, call.number), "delivered");
+    assert_eq!(reply(&mut state, call.number), "unexpected");
     assert_eq!(call.events(), ["reply"]);
-    assert_eq!(pipeline.waiting().count(), 0);
+    assert_eq!(state.waiting().count(), 0);
 }
 
 #[test]
 fn a_reply_of_another_method_fails_the_call() {
-    let mut pipeline = pipeline(10);
+    let mut state = state(10);
     for (index, method) in (0..).zip(["proto.Storage.Write", "proto.Storage", "x", ""]) {
         let mut call = Call::new(index, &READ);
-        let _ = pipeline.send(&frame(call.number, 1), call.sender());
-        answer(&mut pipeline, call.number, method.as_bytes(), "reply");
+        let _ = state.send(&frame(call.number, 1), call.origin());
+        answer(&mut state, call.number, method.as_bytes(), "reply");
         assert_eq!(call.events(), ["Internal"], "{method}");
     }
 }
 
 #[test]
 fn a_node_that_streams_replies_ends_once() {
-    let mut pipeline = pipeline(10);
+    let mut state = state(10);
     let mut calls = [0, 1].map(|index| Call::new(index, &WATCH));
     for call in &calls {
-        let _ = pipeline.send(&frame(call.number, 1), call.sender());
+        let _ = state.send(&frame(call.number, 1), call.origin());
     }
     let ends = ["end", "fail"];
     let method = b"proto.Storage.Watch";
     for (call, end) in calls.iter().zip(ends) {
-        for what in ["reply", "reply", end] {
-            assert_eq!(
-                answer(&mut pipeline, call.number, method, what),
-                "delivered"
-            );
+        for kind in ["reply", "reply", end] {
+            assert_eq!(answer(&mut state, call.number, method, kind), "delivered");
         }
         assert_eq!(
-            answer(&mut pipeline, call.number, method, "reply"),
+            answer(&mut state, call.number, method, "reply"),
             "unexpected"
         );
     }
@@ -197,226 +194,226 @@ fn a_call_that_leaves_too_many_replies_unread_fails_on_that_node() {
         replies: 2,
         bytes: 1000,
     };
-    let (inbox, mail) = Inbox::new(&WATCH, 1, limit);
+    let (channel, batch) = Inbox::new(&WATCH, 1, limit);
     let mut call = Call {
         number: number(0),
-        inbox,
-        mail,
+        channel,
+        batch,
     };
-    let mut pipeline = pipeline(10);
-    let _ = pipeline.send(&frame(call.number, 1), call.sender());
+    let mut state = state(10);
+    let _ = state.send(&frame(call.number, 1), call.origin());
     let method = b"proto.Storage.Watch";
-    let mut reply = || answer(&mut pipeline, number(0), method, "reply");
+    let mut reply = || answer(&mut state, number(0), method, "reply");
     assert_eq!([reply(), reply(), reply()], ["delivered"; 3]);
     assert_eq!(reply(), "unexpected");
     assert_eq!(call.events(), ["reply", "reply", "ResourceExhausted"]);
-    pipeline.open(true);
-    assert_eq!(sent(&mut pipeline), [-1], "the handler is cancelled");
+    state.open(true);
+    assert_eq!(sent(&mut state), [-1], "the handler is cancelled");
 }
 
 #[test]
-fn who_waits_for_room_is_served_in_turn_and_who_leaves_stops_nobody() {
-    let mut pipeline = pipeline(10);
+fn parked_messages_stay_in_order_after_a_cancellation() {
+    let mut state = state(10);
     let calls: Vec<_> = (0..5).map(|index| Call::new(index, &READ)).collect();
-    let _ = pipeline.send(&frame(calls[0].number, 900), calls[0].sender());
-    assert!(!pipeline.has_room(500));
+    let _ = state.send(&frame(calls[0].number, 900), calls[0].origin());
+    assert!(!state.has_room(500));
     let mut stand = |call: &Call, payload| {
         let message = frame(call.number, payload);
-        let _ = pipeline.stand_in_line(message, call.sender());
+        let _ = state.park(message, call.origin());
     };
     stand(&calls[1], 500);
     stand(&calls[2], 900);
     stand(&calls[3], 100);
-    // There is room for it, but others wait before it.
-    assert!(!pipeline.has_room(1));
-    assert!(pipeline.cancel(calls[2].number).is_none());
-    assert_eq!(sent(&mut pipeline), [1, 2, 4]);
-    assert!(pipeline.has_room(1));
+    // It would fit, but must not overtake the parked messages.
+    assert!(!state.has_room(1));
+    assert!(state.cancel(calls[2].number).is_none());
+    assert_eq!(sent(&mut state), [1, 2, 4]);
+    assert!(state.has_room(1));
 }
 
 #[test]
-fn a_retired_stream_has_the_answers_to_what_was_sent_on_it_and_the_next_one_the_rest() {
-    let mut pipeline = pipeline(10);
+fn goaway_moves_only_unsent_requests_to_the_next_stream() {
+    let mut state = state(10);
     let mut calls: Vec<_> = (0..4).map(|index| Call::new(index, &READ)).collect();
     for call in &calls[..2] {
-        let _ = pipeline.send(&frame(call.number, 10), call.sender());
+        let _ = state.send(&frame(call.number, 10), call.origin());
     }
-    assert_eq!(sent(&mut pipeline), [1, 2]);
-    let _ = pipeline.send(&frame(calls[2].number, 10), calls[2].sender());
+    assert_eq!(sent(&mut state), [1, 2]);
+    let _ = state.send(&frame(calls[2].number, 10), calls[2].origin());
     let (first, second) = (StreamNumber::FIRST, StreamNumber::FIRST.next());
-    assert_eq!(pipeline.retire(first, second), IsFirst(true));
-    assert_eq!(pipeline.retire(first, second.next()), IsFirst(false));
-    let is_first = pipeline.send(&frame(calls[3].number, 10), calls[3].sender());
-    assert_eq!(is_first, IsFirst(false));
-    assert_eq!(sent(&mut pipeline), [3, 4]);
-    assert_eq!(reply(&mut pipeline, calls[0].number), "delivered");
-    assert!(pipeline.has_retired());
-    let broken = pipeline.break_off(first, second.next());
+    assert_eq!(state.start_drain(first, second), NeedsOpen(true));
+    assert_eq!(state.start_drain(first, second.next()), NeedsOpen(false));
+    let needs_open = state.send(&frame(calls[3].number, 10), calls[3].origin());
+    assert_eq!(needs_open, NeedsOpen(false));
+    assert_eq!(sent(&mut state), [3, 4]);
+    assert_eq!(reply(&mut state, calls[0].number), "delivered");
+    assert!(state.has_draining());
+    let broken = state.fail_stream(first, second.next());
     assert_eq!(
-        (broken.requests.len(), broken.is_first),
-        (1, IsFirst(false))
+        (broken.requests.len(), broken.needs_open),
+        (1, NeedsOpen(false))
     );
-    assert!(!pipeline.has_retired());
+    assert!(!state.has_draining());
     for request in broken.requests {
         let _ = request.fail(&Status::unavailable("broken"));
     }
     assert_eq!(calls[1].events(), ["Unavailable"]);
     for call in &calls[2..] {
-        assert_eq!(reply(&mut pipeline, call.number), "delivered");
+        assert_eq!(reply(&mut state, call.number), "delivered");
     }
 }
 
 #[test]
 fn cancellations_go_to_the_stream_of_their_request() {
-    let mut pipeline = pipeline(10);
-    pipeline.open(true);
+    let mut state = state(10);
+    state.open(true);
     let calls = [0, 1, 2].map(|index| Call::new(index, &READ));
     for call in &calls[..2] {
-        let _ = pipeline.send(&frame(call.number, 10), call.sender());
+        let _ = state.send(&frame(call.number, 10), call.origin());
     }
-    assert_eq!(sent(&mut pipeline), [1, 2]);
+    assert_eq!(sent(&mut state), [1, 2]);
     // Both are still queued when the GOAWAY arrives.
-    pipeline.cancel(calls[0].number);
-    let _ = pipeline.send(&frame(calls[2].number, 10), calls[2].sender());
+    state.cancel(calls[0].number);
+    let _ = state.send(&frame(calls[2].number, 10), calls[2].origin());
     let first = StreamNumber::FIRST;
-    assert_eq!(pipeline.retire(first, first.next()), IsFirst(true));
-    pipeline.cancel(calls[1].number);
-    pipeline.open(true);
-    assert_eq!(sent(&mut pipeline), [3]);
-    let (mut burst, mut cx) = (Burst::default(), Context::from_waker(Waker::noop()));
-    assert!(pipeline.poll_take(first, &mut burst, &mut cx).is_ready());
+    assert_eq!(state.start_drain(first, first.next()), NeedsOpen(true));
+    state.cancel(calls[1].number);
+    state.open(true);
+    assert_eq!(sent(&mut state), [3]);
+    let (mut batch, mut cx) = (Burst::default(), Context::from_waker(Waker::noop()));
+    assert!(state.poll_take(first, &mut batch, &mut cx).is_ready());
     // The message with the number 0 marks the last request.
-    assert_eq!(numbers(burst.send()), [-1, 0, -2]);
+    assert_eq!(numbers(batch.send()), [-1, 0, -2]);
 }
 
 /// Enqueues `count` one-way messages.
-fn send_one_way(pipeline: &mut Pipeline, count: u64) {
+fn send_one_way(state: &mut StreamState, count: u64) {
     for index in 0..count {
         let number = CallNumber::one_way(index);
-        let (receipt, _) = Receipt::new();
-        let _ = pipeline.send(&frame(number, 10), Sender::OneWay(number, receipt));
+        let (notifier, _) = Receipt::new();
+        let _ = state.send(&frame(number, 10), Sender::OneWay(number, notifier));
     }
 }
 
 #[test]
-fn one_way_messages_on_a_retired_stream_that_breaks_may_be_lost_and_those_for_the_next_are_not() {
-    let mut pipeline = pipeline(20);
+fn one_way_losses_are_counted_per_stream() {
+    let mut state = state(20);
     let (first, second) = (StreamNumber::FIRST, StreamNumber::FIRST.next());
-    send_one_way(&mut pipeline, 3);
-    assert_eq!(sent(&mut pipeline).len(), 3);
-    send_one_way(&mut pipeline, 2);
+    send_one_way(&mut state, 3);
+    assert_eq!(sent(&mut state).len(), 3);
+    send_one_way(&mut state, 2);
     // Its answer comes on the second stream.
     let mut call = Call::new(0, &READ);
-    let _ = pipeline.send(&frame(call.number, 10), call.sender());
-    assert_eq!(pipeline.retire(first, second), IsFirst(true));
-    assert_eq!(sent(&mut pipeline).len(), 3);
-    assert_eq!(reply(&mut pipeline, call.number), "delivered");
+    let _ = state.send(&frame(call.number, 10), call.origin());
+    assert_eq!(state.start_drain(first, second), NeedsOpen(true));
+    assert_eq!(sent(&mut state).len(), 3);
+    assert_eq!(reply(&mut state, call.number), "delivered");
     assert_eq!(call.events(), ["reply"]);
-    assert_eq!(pipeline.break_off(first, second.next()).one_way, 3);
-    assert_eq!(pipeline.break_off(second, second.next()).one_way, 2);
+    assert_eq!(state.fail_stream(first, second.next()).one_way, 3);
+    assert_eq!(state.fail_stream(second, second.next()).one_way, 2);
 }
 
 #[test]
-fn one_way_messages_on_a_retired_stream_that_the_node_ends_are_not_lost() {
-    let mut pipeline = pipeline(20);
+fn completed_drain_confirms_one_way_messages() {
+    let mut state = state(20);
     let (first, second) = (StreamNumber::FIRST, StreamNumber::FIRST.next());
-    send_one_way(&mut pipeline, 3);
-    assert_eq!(sent(&mut pipeline).len(), 3);
-    assert_eq!(pipeline.retire(first, second), IsFirst(true));
-    pipeline.complete(first);
-    assert_eq!(pipeline.break_off(first, second.next()).one_way, 0);
+    send_one_way(&mut state, 3);
+    assert_eq!(sent(&mut state).len(), 3);
+    assert_eq!(state.start_drain(first, second), NeedsOpen(true));
+    state.complete(first);
+    assert_eq!(state.fail_stream(first, second.next()).one_way, 0);
 }
 
 #[test]
-fn a_broken_stream_fails_what_was_sent_on_it_and_nothing_else() {
-    let mut pipeline = pipeline(10);
+fn broken_stream_fails_its_requests_but_not_parked_ones() {
+    let mut state = state(10);
     let mut calls: Vec<_> = (0..4).map(|index| Call::new(index, &READ)).collect();
-    let _ = pipeline.send(&frame(calls[0].number, 500), calls[0].sender());
-    assert_eq!(sent(&mut pipeline), [1]);
-    let _ = pipeline.send(&frame(calls[1].number, 900), calls[1].sender());
-    let _ = pipeline.let_go(calls[0].number, Deadline::none());
+    let _ = state.send(&frame(calls[0].number, 500), calls[0].origin());
+    assert_eq!(sent(&mut state), [1]);
+    let _ = state.send(&frame(calls[1].number, 900), calls[1].origin());
+    let _ = state.let_go(calls[0].number, Deadline::none());
     let waits = frame(calls[2].number, 500);
-    let _ = pipeline.stand_in_line(waits, calls[2].sender());
-    let broken = pipeline.break_off(StreamNumber::FIRST, StreamNumber::FIRST.next());
-    assert_eq!(broken.is_first, IsFirst(true));
+    let _ = state.park(waits, calls[2].origin());
+    let broken = state.fail_stream(StreamNumber::FIRST, StreamNumber::FIRST.next());
+    assert_eq!(broken.needs_open, NeedsOpen(true));
     let unavailable = Status::unavailable("broken");
     let requests = broken.requests.into_iter();
     let decided = requests.filter_map(|request| request.fail(&unavailable).err());
     assert_eq!(decided.count(), 1);
     assert_eq!(calls[0].events(), [] as [&str; 0]);
     assert_eq!(calls[1].events(), ["Unavailable"]);
-    assert_eq!(sent(&mut pipeline), [3]);
-    assert_eq!(reply(&mut pipeline, calls[1].number), "unexpected");
-    assert_eq!(reply(&mut pipeline, calls[2].number), "delivered");
+    assert_eq!(sent(&mut state), [3]);
+    assert_eq!(reply(&mut state, calls[1].number), "unexpected");
+    assert_eq!(reply(&mut state, calls[2].number), "delivered");
     assert_eq!(calls[2].events(), ["reply"]);
 }
 
 #[test]
-fn a_withdrawn_request_is_not_sent_and_a_node_that_supports_it_is_told() {
+fn cancel_dequeues_the_request_and_notifies_extended_nodes() {
     for is_extended in [true, false] {
-        let mut pipeline = pipeline(10);
+        let mut state = state(10);
         let calls: Vec<_> = (0..4).map(|index| Call::new(index, &READ)).collect();
-        let _ = pipeline.send(&frame(calls[0].number, 1), calls[0].sender());
-        assert_eq!(sent(&mut pipeline), [1]);
-        let _ = pipeline.send(&frame(calls[1].number, 1), calls[1].sender());
-        let _ = pipeline.send(&frame(calls[2].number, 1), calls[2].sender());
+        let _ = state.send(&frame(calls[0].number, 1), calls[0].origin());
+        assert_eq!(sent(&mut state), [1]);
+        let _ = state.send(&frame(calls[1].number, 1), calls[1].origin());
+        let _ = state.send(&frame(calls[2].number, 1), calls[2].origin());
         for call in &calls[..2] {
-            assert!(pipeline.cancel(call.number).is_some());
+            assert!(state.cancel(call.number).is_some());
         }
-        pipeline.open(is_extended);
-        assert!(pipeline.cancel(calls[3].number).is_none());
+        state.open(is_extended);
+        assert!(state.cancel(calls[3].number).is_none());
         let told: &[i64] = if is_extended { &[3, -1, -2, -4] } else { &[3] };
-        assert_eq!(sent(&mut pipeline), told);
+        assert_eq!(sent(&mut state), told);
     }
 }
 
 #[test]
-fn decided_calls_go_on_within_their_limit_and_until_their_deadlines() {
-    let mut pipeline = pipeline(2);
-    pipeline.open(true);
+fn stragglers_are_bounded_by_limit_and_deadline() {
+    let mut state = state(2);
+    state.open(true);
     let calls: Vec<_> = (0..3).map(|index| Call::new(index, &READ)).collect();
     let begin = now();
     for call in &calls {
-        let _ = pipeline.send(&frame(call.number, 1), call.sender());
+        let _ = state.send(&frame(call.number, 1), call.origin());
     }
-    assert_eq!(sent(&mut pipeline), [1, 2, 3]);
+    assert_eq!(sent(&mut state), [1, 2, 3]);
     let at = |seconds| Deadline::at(begin + Duration::from_secs(seconds));
-    assert_eq!(pipeline.let_go(calls[0].number, at(5)), Alarm::New);
-    assert_eq!(pipeline.let_go(calls[1].number, at(4)), Alarm::Earlier);
-    assert_eq!(pipeline.let_go(calls[2].number, at(6)), Alarm::Same);
-    assert_eq!(sent(&mut pipeline), [-1]);
-    assert_eq!(reply(&mut pipeline, calls[0].number), "unexpected");
-    assert_eq!(pipeline.expire(begin + Duration::from_secs(4)).len(), 1);
-    assert_eq!(pipeline.stragglers().alarm, at(6).instant());
-    assert_eq!(sent(&mut pipeline), [-2]);
-    assert_eq!(reply(&mut pipeline, calls[2].number), "late");
-    assert_eq!((pipeline.late(), pipeline.waiting().count()), (1, 0));
-    assert!(pipeline.expire(begin + Duration::from_secs(9)).is_empty());
-    assert_eq!(pipeline.stragglers().alarm, None);
+    assert_eq!(state.let_go(calls[0].number, at(5)), TimerChange::New);
+    assert_eq!(state.let_go(calls[1].number, at(4)), TimerChange::Earlier);
+    assert_eq!(state.let_go(calls[2].number, at(6)), TimerChange::Same);
+    assert_eq!(sent(&mut state), [-1]);
+    assert_eq!(reply(&mut state, calls[0].number), "unexpected");
+    assert_eq!(state.expire(begin + Duration::from_secs(4)).len(), 1);
+    assert_eq!(state.stragglers().timer, at(6).instant());
+    assert_eq!(sent(&mut state), [-2]);
+    assert_eq!(reply(&mut state, calls[2].number), "late");
+    assert_eq!((state.late(), state.waiting().count()), (1, 0));
+    assert!(state.expire(begin + Duration::from_secs(9)).is_empty());
+    assert_eq!(state.stragglers().timer, None);
 }
 
 #[test]
-fn no_frame_is_small_while_many_small_ones_may_be_unread() {
-    let mut pipeline = pipeline(10);
-    let stream = pipeline.queue().stream();
+fn small_frames_are_padded_when_many_are_unacknowledged() {
+    let mut state = state(10);
+    let stream = state.queue().stream();
     let mut cx = Context::from_waker(Waker::noop());
-    let mut sent = |pipeline: &mut Pipeline, index| {
-        let mut burst = Burst::default();
+    let mut sent = |state: &mut StreamState, index| {
+        let mut batch = Burst::default();
         let call = Call::new(index, &READ);
-        let _ = pipeline.send(&frame(call.number, 1), call.sender());
-        assert!(pipeline.poll_take(stream, &mut burst, &mut cx).is_ready());
-        let bytes = burst.send();
+        let _ = state.send(&frame(call.number, 1), call.origin());
+        assert!(state.poll_take(stream, &mut batch, &mut cx).is_ready());
+        let bytes = batch.send();
         assert_eq!(numbers(bytes.clone()), [call.number.get() as i64]);
         bytes.len()
     };
-    let small = (0..).take_while(|index| sent(&mut pipeline, *index) < SMALL);
+    let small = (0..).take_while(|index| sent(&mut state, *index) < SMALL_FRAME_BYTES);
     let small = small.count() as u64;
     assert!((500..1000).contains(&small), "{small}");
     // The answer to a request shows that the node has read what was sent before it.
-    assert_eq!(reply(&mut pipeline, number(1)), "delivered");
-    sent(&mut pipeline, small + 1);
-    assert_eq!(reply(&mut pipeline, number(small + 1)), "delivered");
-    assert!((small + 2..2 * small).all(|index| sent(&mut pipeline, index) < SMALL));
+    assert_eq!(reply(&mut state, number(1)), "delivered");
+    sent(&mut state, small + 1);
+    assert_eq!(reply(&mut state, number(small + 1)), "delivered");
+    assert!((small + 2..2 * small).all(|index| sent(&mut state, index) < SMALL_FRAME_BYTES));
 }
 
 /// One call in a [`Run`], and how it has ended.
@@ -425,26 +422,27 @@ struct Tracked {
     ends: Vec<&'static str>,
 }
 
-/// Calls of one client over a pipe that delays, fills up and is cut, to a node that answers as it likes.
+/// A randomized run of one client over a stream that delays, fills up and breaks. The node replies
+/// in random order.
 struct Run {
     rng: Rng,
     numbers: Numbers,
-    pipeline: Pipeline,
+    state: StreamState,
     calls: BTreeMap<i64, Tracked>,
-    /// What the node has received on this stream and not answered.
+    /// The unanswered requests that the node has received on this stream.
     at_node: Vec<i64>,
-    /// The greatest number that the node has received.
+    /// The highest call id that the node has received.
     latest: i64,
 }
 
 impl Run {
     fn new(seed: u64) -> Self {
-        let mut pipeline = pipeline(3);
-        pipeline.open(seed.is_multiple_of(2));
+        let mut state = state(3);
+        state.open(seed.is_multiple_of(2));
         Self {
             rng: Rng::with_seed(seed),
             numbers: Numbers::default(),
-            pipeline,
+            state,
             calls: BTreeMap::new(),
             at_node: Vec::new(),
             latest: 0,
@@ -456,33 +454,34 @@ impl Run {
             0..35 => self.call(),
             35..55 => self.transmit(),
             55..80 => self.answer(),
-            80..88 => self.withdraw(),
+            80..88 => self.cancel(),
             88..96 => self.decide(),
             _ => self.cut(),
         }
-        assert!(self.pipeline.queue().len() <= CAPACITY.messages + self.calls.len());
+        assert!(self.state.queue().len() <= CAPACITY.messages + self.calls.len());
     }
 
     fn call(&mut self) {
         let number = self.numbers.call();
-        let (inbox, mail) = Inbox::new(&READ, 1, ReplyLimit::default());
+        let (channel, batch) = Inbox::new(&READ, 1, ReplyLimit::default());
         let call = Call {
             number,
-            inbox,
-            mail,
+            channel,
+            batch,
         };
         let frame = frame(number, self.rng.usize(..300));
         let mut ends = Vec::new();
-        match self.pipeline.has_room(frame.as_slice().len()) {
-            true => _ = self.pipeline.send(&frame, call.sender()),
-            false => ends.push("refused"),
+        if self.state.has_room(frame.as_slice().len()) {
+            _ = self.state.send(&frame, call.origin())
+        } else {
+            ends.push("refused")
         }
         let key = number.get() as i64;
         self.calls.insert(key, Tracked { call, ends });
     }
 
     fn transmit(&mut self) {
-        for number in sent(&mut self.pipeline) {
+        for number in sent(&mut self.state) {
             if number < 0 {
                 self.at_node.retain(|waits| *waits != -number);
                 continue;
@@ -497,23 +496,23 @@ impl Run {
         if !self.at_node.is_empty() {
             let index = self.rng.usize(..self.at_node.len());
             let number = self.at_node.swap_remove(index);
-            reply(&mut self.pipeline, CallNumber::call(number as u64 - 1));
+            reply(&mut self.state, CallNumber::call(number as u64 - 1));
         }
     }
 
-    /// A call that has not ended, as far as its caller knows.
+    /// Picks a call that its caller still considers pending.
     fn any_open(&mut self) -> Option<i64> {
         let open = self.calls.iter().filter(|(_, it)| it.ends.is_empty());
         let open: Vec<_> = open.map(|(number, _)| *number).collect();
         self.rng.choice(open)
     }
 
-    fn withdraw(&mut self) {
+    fn cancel(&mut self) {
         if let Some(number) = self.any_open()
             && let Some(tracked) = self.calls.get_mut(&number)
-            && self.pipeline.cancel(tracked.call.number).is_some()
+            && self.state.cancel(tracked.call.number).is_some()
         {
-            tracked.ends.push("withdrawn");
+            tracked.ends.push("cancelled");
         }
     }
 
@@ -522,10 +521,10 @@ impl Run {
             && let Some(tracked) = self.calls.get_mut(&number)
         {
             let was_waiting = self
-                .pipeline
+                .state
                 .waiting()
                 .any(|waiting| waiting == tracked.call.number);
-            let _ = self.pipeline.let_go(tracked.call.number, Deadline::none());
+            let _ = self.state.let_go(tracked.call.number, Deadline::none());
             if was_waiting {
                 tracked.ends.push("decided");
             }
@@ -533,21 +532,21 @@ impl Run {
     }
 
     fn cut(&mut self) {
-        let stream = self.pipeline.queue().stream();
-        let broken = self.pipeline.break_off(stream, stream.next());
+        let stream = self.state.queue().stream();
+        let broken = self.state.fail_stream(stream, stream.next());
         for request in broken.requests {
             // Decided calls are reported elsewhere.
             let _ = request.fail(&Status::unavailable("cut"));
         }
         self.at_node.clear();
-        self.pipeline.open(self.rng.bool());
+        self.state.open(self.rng.bool());
     }
 
     /// Ends the stream, and checks that each call has ended once.
     fn finish(mut self, seed: u64) {
         self.transmit();
         self.cut();
-        assert_eq!(self.pipeline.waiting().count(), 0, "seed {seed}");
+        assert_eq!(self.state.waiting().count(), 0, "seed {seed}");
         for (number, mut tracked) in self.calls {
             let events = tracked.call.events();
             let ends = events.len() + tracked.ends.len();
@@ -558,7 +557,7 @@ impl Run {
 }
 
 #[test]
-fn each_request_ends_once_whatever_happens_to_its_stream() {
+fn each_request_ends_exactly_once() {
     for seed in 0..2000 {
         let mut run = Run::new(seed);
         for _ in 0..60 {
