@@ -554,7 +554,7 @@ async fn failed_handshakes_are_reported_with_address_and_remedy() {
         (
             &plain,
             Some(trusting()),
-            "the client connects by TLS, and this server does not use it; give the server",
+            "the client attempted TLS, but this server does not use TLS; give the server",
         ),
     ] {
         // A TCP health probe that sends nothing is not reported.

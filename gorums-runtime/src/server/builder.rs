@@ -22,7 +22,7 @@ use super::tonic_options::{PING_INTERVAL, PING_TIMEOUT, recommended_server};
 use crate::net::tls::RotatingCredentials;
 use crate::util::timer_or;
 
-/// Serves replicas over node streams and plain gRPC, with other gRPC services beside them.
+/// A server for replicas, over node streams and plain gRPC, and for other gRPC services.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -43,25 +43,23 @@ pub struct Server {
     /// `None` if the connections are not encrypted.
     #[cfg(feature = "_tls-any")]
     pub(crate) tls: Option<RotatingCredentials>,
-    /// How long calls in flight may go on when the server shuts down.
+    /// Max time that shutdown waits for calls in flight.
     pub(crate) grace: Duration,
     pub(super) handshake_timeout: Duration,
     pub(super) max_connections: usize,
     pub(super) standard: Standard,
-    /// The connections by which the process calls itself, if the server is one of a system. They are not encrypted.
+    /// The in-process connections on which a system calls itself. They are not encrypted.
     pub(crate) pipes: Option<mpsc::UnboundedReceiver<DuplexStream>>,
 }
 
 impl Server {
-    /// How long a server that shuts down lets calls in flight go on, unless [`grace`](Self::grace) sets another time.
+    /// The default for [`grace`](Self::grace).
     pub const DEFAULT_GRACE: Duration = Duration::from_secs(10);
 
-    /// How long a client may take for the TLS and HTTP/2 handshakes, unless
-    /// [`handshake_timeout`](Self::handshake_timeout) sets another time.
+    /// The default for [`handshake_timeout`](Self::handshake_timeout).
     pub const DEFAULT_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-    /// Creates a server of `services`: one [`ReplicaServer`], or a [`Router`] of several
-    /// services.
+    /// Creates a server for one [`ReplicaServer`], or for a [`Router`] with several services.
     pub fn new(services: impl Servable<Router>) -> Self {
         Self {
             router: services.into_service().of_one_server(),
@@ -76,20 +74,21 @@ impl Server {
         }
     }
 
-    /// Accepts TLS connections only, and presents the certificate in `credentials`. Without this call, connections are not
-    /// encrypted. If the credentials have authorities, clients have to present a certificate that one of them has signed,
-    /// unless it is [optional](crate::CredentialsBuilder::optional_client_certificates); handlers find it in their
-    /// [`Context`](crate::Context::peer_certificates). [`RotatingCredentials`] can be replaced while the server uses them.
+    /// Requires TLS, and presents the certificate in `credentials`. By default, connections are not encrypted. If the
+    /// credentials contain CA certificates, clients must present a certificate signed by one of those CAs, unless that
+    /// is [optional](crate::CredentialsBuilder::optional_client_certificates). Handlers can read it from their
+    /// [`Context`](crate::Context::peer_certificates). Pass [`RotatingCredentials`] to replace the credentials at run
+    /// time.
     ///
-    /// A client whose handshake fails is reported by an event; see [`telemetry`](crate::telemetry). Needs the crate's feature
-    /// `tls-ring` or `tls-aws-lc`.
+    /// Failed handshakes are logged; see [`telemetry`](crate::telemetry). Requires the `tls-ring` or `tls-aws-lc`
+    /// feature.
     ///
     /// ```no_run
     /// # fn example(router: gorums_runtime::server::Router) -> Result<(), Box<dyn std::error::Error>> {
     /// use gorums_runtime::{Credentials, Server};
     ///
-    /// let [certificate, key, authorities] = ["replica.pem", "replica.key", "ca.pem"].map(std::fs::read);
-    /// let credentials = Credentials::from_pem(certificate?, key?, authorities?)?;
+    /// let [certificate, key, ca] = ["replica.pem", "replica.key", "ca.pem"].map(std::fs::read);
+    /// let credentials = Credentials::from_pem(certificate?, key?, ca?)?;
     /// let server = Server::new(router).tls(credentials)?;
     /// # Ok(())
     /// # }
@@ -106,8 +105,8 @@ impl Server {
         Ok(self)
     }
 
-    /// Sets any other option of tonic's server, on top of those that
-    /// [`recommended_server`] sets. For TLS, there is `tls`.
+    /// Configures the underlying tonic server, starting from the options of [`recommended_server`]. To enable TLS, use
+    /// `tls` instead.
     ///
     /// tonic's `timeout` bounds plain gRPC calls only, because tonic sees a node stream as one call that is answered at
     /// once. [`ReplicaServer::timeout`] bounds the handlers of both transports.
@@ -127,8 +126,9 @@ impl Server {
         self
     }
 
-    /// Pings each connection that has been silent for `interval`, and closes it if the answer takes longer than
-    /// `timeout`. The server thus notices clients that have died. The defaults, which zero selects, are 10 s and 5 s.
+    /// Sends an HTTP/2 ping on a connection that has been idle for `interval`, and closes the connection unless the
+    /// ping is acknowledged within `timeout`. This detects dead clients. The defaults are 10 s and 5 s; zero selects
+    /// the default.
     pub fn keep_alive(self, interval: Duration, timeout: Duration) -> Self {
         self.configure(|server| {
             server
@@ -137,8 +137,8 @@ impl Server {
         })
     }
 
-    /// Turns pings off. If a client dies without closing its connection, the server keeps that connection and its node
-    /// stream for ever.
+    /// Disables keepalive pings. If a client dies without closing its connection, the server keeps the connection and
+    /// its node stream forever.
     pub fn without_keep_alive(self) -> Self {
         self.configure(|server| server.http2_keepalive_interval(None))
     }
@@ -157,14 +157,13 @@ impl Server {
         self
     }
 
-    /// Sets how long a server that shuts down lets calls in flight go on. Then it closes their connections. The default
-    /// is 10 s.
+    /// Sets how long shutdown waits for calls in flight before it closes their connections. The default is 10 s.
     pub fn grace(mut self, grace: Duration) -> Self {
         self.grace = grace;
         self
     }
 
-    /// Also serves gRPC's health service, which reports `health`. Needs the crate's feature `health`.
+    /// Adds the gRPC health service, which reports `health`. Requires the `health` feature.
     #[cfg(feature = "health")]
     pub fn health(mut self, health: &Health) -> Self {
         self.standard.health = Some(health.clone());
@@ -193,22 +192,22 @@ impl Server {
         self
     }
 
-    /// Puts `interceptor` around the calls of all replicas, inside of those that were added before; see
+    /// Adds an interceptor for the calls of all replicas. Interceptors run in the order they were added; see
     /// [`ServerInterceptor`].
     pub fn intercept(mut self, interceptor: impl ServerInterceptor) -> Self {
         self.router = self.router.intercept(interceptor);
         self
     }
 
-    /// Measures the calls of all replicas; see [`metrics`](crate::metrics). Needs the crate's feature `metrics`.
+    /// Records [`metrics`](crate::metrics) for the calls of all replicas. Requires the `metrics` feature.
     #[cfg(feature = "metrics")]
     pub fn metrics(mut self, metrics: &crate::observe::metrics::Metrics) -> Self {
         self.router = self.router.metrics(metrics);
         self
     }
 
-    /// Listens on `address`: `host:port`, where port 0 takes a free one, or on Unix `unix:PATH`. From then on, clients that
-    /// connect wait until the returned server serves.
+    /// Listens on `address`, which is `host:port` or, on Unix, `unix:PATH`. Port 0 selects a free port. Clients can
+    /// connect at once, but their calls wait until the returned server starts serving.
     ///
     /// A stale socket at `PATH` is replaced. Any other file there is an error.
     ///
@@ -244,7 +243,7 @@ impl<S: ServiceName> From<ReplicaServer<S>> for Server {
     }
 }
 
-/// Which of gRPC's standard services a server offers.
+/// The standard gRPC services that are enabled: health and reflection.
 #[derive(Debug, Default)]
 pub(super) struct Standard {
     #[cfg(feature = "health")]
@@ -255,7 +254,7 @@ pub(super) struct Standard {
 }
 
 impl Standard {
-    /// Adds them to the services of `router`.
+    /// Adds the enabled services to `router`.
     pub(super) fn add_to(&self, router: Router) -> Result<Router, ServerError> {
         #[cfg(feature = "health")]
         let router = match &self.health {
@@ -270,7 +269,7 @@ impl Standard {
         Ok(router)
     }
 
-    /// Makes the health service report that nothing is ready.
+    /// Makes the health service report `NOT_SERVING` for all services.
     pub(super) fn stop(&self) {
         #[cfg(feature = "health")]
         if let Some(health) = &self.health {

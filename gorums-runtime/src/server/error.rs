@@ -1,4 +1,4 @@
-//! Why a server cannot serve.
+//! Server errors.
 
 use std::io;
 
@@ -7,7 +7,7 @@ use crate::net::tls::CredentialsError;
 use crate::rpc::status::root_cause;
 use crate::util::debug_is_text;
 
-/// Why a server cannot serve.
+/// An error from binding or running a server.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum ServerError {
@@ -18,7 +18,7 @@ pub enum ServerError {
     Bind {
         /// The address that the server was given.
         address: String,
-        /// Why the server cannot listen on it.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The server failed, or one of its options is not valid.

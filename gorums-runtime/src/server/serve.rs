@@ -54,7 +54,7 @@ impl BoundServer {
     ///
     /// # Errors
     ///
-    /// When the server breaks.
+    /// If the server fails.
     ///
     /// # Cancel safety
     ///
@@ -63,13 +63,12 @@ impl BoundServer {
         self.serve_until(std::future::pending()).await
     }
 
-    /// Serves until `stop` completes. Then the server accepts no more connections and calls, and the future ends once
-    /// the calls in flight have ended. Calls that take longer than the server's [`grace`](Server::grace) lose their
-    /// connections.
+    /// Serves until `stop` completes, then shuts down gracefully. The server stops accepting connections and calls, and
+    /// waits for the calls in flight. After the [`grace`](Server::grace) period, it closes the remaining connections.
     ///
     /// # Errors
     ///
-    /// When the server breaks.
+    /// If the server fails.
     ///
     /// # Cancel safety
     ///
@@ -122,7 +121,7 @@ impl RunningServer {
         &self.listen_address
     }
 
-    /// Shuts the server down and waits until it has ended: see [`BoundServer::serve_until`].
+    /// Shuts the server down gracefully and waits for it to finish; see [`BoundServer::serve_until`].
     ///
     /// # Errors
     ///
@@ -137,7 +136,7 @@ impl RunningServer {
     }
 }
 
-/// Waits until the `task` of a server has ended.
+/// Joins a server's `task`, and propagates its panic.
 pub(crate) async fn ended(task: JoinHandle<Result<(), ServerError>>) -> Result<(), ServerError> {
     match task.await {
         Ok(outcome) => outcome,
@@ -195,7 +194,7 @@ impl Server {
         self.serve_all(incoming.boxed(), stop.boxed()).await
     }
 
-    /// Also serves the connections of the process to itself.
+    /// Serves `incoming` and the in-process connections.
     async fn serve_all(
         self,
         incoming: BoxStream<'_, Result<AcceptedConnection, AcceptError>>,
@@ -225,7 +224,7 @@ impl Server {
         let connections = select(incoming, pipes).map(|accepted| {
             accepted.map(|(connection, place)| Closable::new(connection, place, closing.clone()))
         });
-        // After the last connection, tonic would wait for `stop` no more.
+        // tonic 0.14 stops polling `stop` when the connection stream ends, so keep that stream pending.
         let no_more = CancellationToken::new();
         let connections = connections.chain(poll_fn(|_| {
             no_more.cancel();

@@ -1,4 +1,4 @@
-//! The options that a tonic server needs in order to serve replicas well.
+//! Recommended options for a tonic server that serves replicas.
 
 use std::time::Duration;
 
@@ -6,25 +6,25 @@ use tonic::transport::Server;
 
 use crate::net::io::{MAX_FRAME, unread};
 
-/// How many calls of one connection may have been cancelled before hyper has accepted their streams.
+/// Max streams per connection that are reset before hyper accepts them.
 ///
-/// Beyond that, the server closes the connection, because it looks like an attack. The default of 20 is too low: one
-/// burst of cancelled calls exceeds it.
+/// Beyond this, h2 0.4 assumes a rapid reset attack and closes the connection. One burst of cancelled calls exceeds its
+/// default of 20.
 const REMEMBERED_RESETS: usize = 16_384;
 
-/// How many plain gRPC calls and node streams of one connection may be in flight. Further ones wait at the client.
+/// Max concurrent plain gRPC calls and node streams per connection. Further ones wait at the client.
 ///
-/// With hyper's default of 200, that many waiting handlers would block all other calls. No other limit holds for the
-/// replies of up to 16 KiB: they may take 64 MiB per connection.
+/// With hyper 1's default, 200 waiting handlers would block all other calls. This is also the only bound on replies of
+/// up to 16 KiB, which can use 64 MiB per connection.
 const CONCURRENT_CALLS: u32 = 4096;
 
-/// How many bytes a connection may have received that no stream has read yet, in place of hyper's 1 MiB.
+/// The HTTP/2 connection window. hyper 1's default is 1 MiB.
 const CONNECTION_WINDOW: u32 = unread(1 << 20);
 
-/// How long a connection may be silent before the server sends a ping.
+/// Idle time after which the server sends a ping.
 pub(super) const PING_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How long the answer to a ping may take.
+/// Max time to wait for a ping's acknowledgement.
 pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Applies the options of [`Server`](crate::Server) to a tonic server of your own.
@@ -35,11 +35,11 @@ pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// * 16,384 such cancelled calls per connection, instead of 20;
 /// * 4096 calls in flight per connection, instead of 200;
 /// * frames of up to 128 KiB, instead of 16 KiB;
-/// * 24 MiB that a connection may receive before they are read, instead of 1 MiB: small messages count as more than their
-///   bytes, and beyond that the connection would be closed;
-/// * a ping after 10 s of silence, whose answer may take 5 s, to detect dead clients.
+/// * a connection window of 24 MiB, instead of 1 MiB, because h2 charges extra for small unread frames and closes the
+///   connection if they exceed their share;
+/// * a keepalive ping after 10 idle seconds, with a timeout of 5 s, to detect dead clients.
 ///
-/// Change single options afterwards.
+/// You can override individual options afterwards.
 ///
 /// ```no_run
 /// # async fn example(router: gorums_runtime::server::Router) -> Result<(), Box<dyn std::error::Error>> {

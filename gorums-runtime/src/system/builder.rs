@@ -1,8 +1,8 @@
-//! How a system comes to be.
+//! The builder for a [`System`].
 
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::{fmt, io};
 
 use futures::{Stream, StreamExt};
 use tokio::io::DuplexStream;
@@ -22,12 +22,12 @@ use crate::rpc::{Introduction, NodeId};
 use crate::server::Listener;
 use crate::server::accept::Incoming;
 use crate::server::peer::{Clients, Members};
-use crate::util::Mutex;
+use crate::util::{Mutex, debug_fields};
 
-/// How many bytes a connection of a process to itself holds in each direction until they are read.
+/// Buffer size of an in-process connection, in each direction.
 const PIPE_CAPACITY: usize = 256 * 1024;
 
-/// Sets up a [`System`].
+/// A builder for a [`System`].
 #[must_use = "a builder does nothing until it binds"]
 pub struct SystemBuilder {
     id: NodeId,
@@ -56,49 +56,46 @@ impl SystemBuilder {
         }
     }
 
-    /// Listens on `address` (`host:port`, or on Unix `unix:PATH`) instead of the address that the members have for this process, such as
-    /// `0.0.0.0:4000` behind a load balancer. Port 0 takes a free one.
+    /// Listens on `address` (`host:port`, or on Unix `unix:PATH`) instead of this process's address in the member list.
+    /// For example, use `0.0.0.0:4000` behind a load balancer. Port 0 selects a free port.
     pub fn listen(mut self, address: impl Into<String>) -> Self {
         self.listen = Some(address.into());
         self
     }
 
-    /// Names the cluster that the members belong to. Members of clusters with other names are refused, in both
-    /// directions, with an error that has both names. Peers that name no cluster are not. 1 to 128 visible ASCII
-    /// characters.
+    /// Sets the cluster name, 1 to 128 visible ASCII characters. Calls to and from a member of a different cluster fail
+    /// with an error that shows both names. Peers without a cluster name are accepted.
     pub fn cluster(mut self, name: impl Into<String>) -> Self {
         self.cluster = Some(name.into());
         self
     }
 
-    /// Encrypts all connections, and makes members prove their ids: a process is a member only with a certificate that
-    /// one of the authorities in `credentials` signed, and that proves its id.
+    /// Enables mutual TLS on all connections. Each member needs a certificate that is signed by a CA in `credentials`
+    /// and proves its id:
     ///
-    /// * A certificate with a URI `gorums://node/<id>` among its subject's alternative names proves that id, and no
-    ///   other.
-    /// * A certificate without such a URI proves the id of a member if the host of the member's address is among its
-    ///   DNS names or IP addresses. Wildcards do not count. Members that share a host can pass for each other.
+    /// * A certificate with the URI `gorums://node/<id>` as a subject alternative name proves only that id.
+    /// * Any other certificate proves a member's id if its DNS names or IP addresses include the host of that member's
+    ///   address. Wildcards do not count. Members that share a host can impersonate each other.
     /// * [`identify_by`](Self::identify_by) sets another rule.
     ///
-    /// A client that claims the id of a member without proof is refused with `PermissionDenied`, which says what it
-    /// claims and what its certificate proves; see the events of [`telemetry`](crate::telemetry). A member that answers
-    /// without proof is not connected, and calls on it fail with `Unavailable`. Clients without an id need a
-    /// certificate of one of the authorities, too, whatever it proves.
+    /// A client that claims a member's id without proof is rejected with `PermissionDenied`. The error and the
+    /// [`telemetry`](crate::telemetry) event show both the claimed and the proven identity. Calls to a server that
+    /// cannot prove its id fail with `Unavailable`. Clients without an id also need a certificate from one of the CAs,
+    /// with any name.
     ///
-    /// This replaces the TLS of [`manager`](Self::manager) and of the [`Server`](crate::Server) that the system serves.
-    /// Certificates are replaced while the system runs by
-    /// [`System::replace_credentials`]. Needs the crate's feature `tls-ring` or
-    /// `tls-aws-lc`.
+    /// This overrides the TLS settings of [`manager`](Self::manager) and of the system's [`Server`](crate::Server). Use
+    /// [`System::replace_credentials`] to rotate certificates. Requires the `tls-ring` or `tls-aws-lc` feature.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn tls(mut self, credentials: Credentials) -> Self {
         self.credentials = Some(credentials);
         self
     }
 
-    /// Decides by `rule` which id a certificate proves, in place of the rules of [`tls`](Self::tls). `None` is none.
+    /// Sets the function that maps a certificate to a node id, replacing the rules of [`tls`](Self::tls). It returns
+    /// `None` if the certificate proves no id.
     ///
-    /// The certificate is verified: only what its names mean is to be decided. The rule is called for each connection,
-    /// and for each plain gRPC call of a member. If it panics, the certificate proves nothing.
+    /// The certificate chain has already been verified. `rule` runs for each connection, and for each plain gRPC call
+    /// from a member. A panic counts as `None`.
     ///
     /// ```
     /// # fn example(builder: gorums_runtime::SystemBuilder) -> gorums_runtime::SystemBuilder {
@@ -121,7 +118,7 @@ impl SystemBuilder {
         self
     }
 
-    /// Sets options of the calls and connections to the members; see [`ManagerBuilder`].
+    /// Configures calls and connections to the members; see [`ManagerBuilder`].
     ///
     /// Nodes that are added here are ignored: the members are the nodes. A connector, TLS and pings do not apply to the
     /// process's calls to itself.
@@ -138,8 +135,8 @@ impl SystemBuilder {
         self
     }
 
-    /// Listens, and starts to connect to all members in the background. They may be down. Calls of others wait until
-    /// the system [serves](System::serve).
+    /// Binds the listener and starts connecting to all members in the background. Members may be down. Incoming calls
+    /// wait until the system [serves](System::serve).
     ///
     /// # Errors
     ///
@@ -162,13 +159,13 @@ impl SystemBuilder {
             .await
     }
 
-    /// Like [`bind`](Self::bind), but accepts the connections of `incoming`, which need not be TCP, in place of
-    /// listening on an address. With a [connector](ManagerBuilder::connector) for the way out, a system runs on any
-    /// network, such as a simulated one.
+    /// Like [`bind`](Self::bind), but accepts connections from `incoming` instead of a socket. Together with a
+    /// [connector](ManagerBuilder::connector) for outgoing connections, this runs a system on any network, such as a
+    /// simulated one.
     ///
     /// # Errors
     ///
-    /// Those of [`bind`](Self::bind).
+    /// See [`bind`](Self::bind).
     ///
     /// # Panics
     ///
@@ -251,9 +248,9 @@ impl SystemBuilder {
     }
 }
 
-/// Creates what connects the process to itself, and what accepts these connections.
+/// Creates the listener and the connector for a system's in-process connections to itself.
 fn itself() -> (mpsc::UnboundedReceiver<DuplexStream>, Connector) {
-    // As many wait as there are connections: one per transport.
+    // Bounded in practice by the few connections that one node opens.
     let (accept, accepted) = mpsc::unbounded_channel();
     let connector = Connector::new(move |_| {
         let (client, server) = tokio::io::duplex(PIPE_CAPACITY);
@@ -269,13 +266,9 @@ fn itself() -> (mpsc::UnboundedReceiver<DuplexStream>, Connector) {
     (accepted, connector)
 }
 
-impl fmt::Debug for SystemBuilder {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SystemBuilder")
-            .field("id", &self.id)
-            .field("members", &self.members)
-            .field("listen", &self.listen)
-            .field("cluster", &self.cluster)
-            .finish_non_exhaustive()
-    }
-}
+debug_fields!(SystemBuilder, |it| {
+    id: it.id,
+    members: it.members,
+    listen: it.listen,
+    cluster: it.cluster,
+});

@@ -1,4 +1,4 @@
-//! Why there is no such system.
+//! System errors.
 
 use crate::client::manager::ManagerError;
 #[cfg(feature = "_tls-any")]
@@ -7,11 +7,11 @@ use crate::rpc::NodeId;
 use crate::server::ServerError;
 use crate::util::debug_is_text;
 
-/// Why a system could not be made, served or changed.
+/// An error from building, serving or changing a [`System`](crate::System).
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum SystemError {
-    /// The process's own id is not among those of the members.
+    /// The member list does not contain this process's id.
     #[error(
         "node {node_id} is not among the members {}; add it, with its own address",
         listed(members)
@@ -25,7 +25,7 @@ pub enum SystemError {
     /// The name of the cluster cannot be sent in a header.
     #[error("the cluster's name {name:?} is not valid; give 1 to 128 visible ASCII characters")]
     InvalidCluster {
-        /// The name as it was given.
+        /// The invalid name.
         name: String,
     },
     /// The process's own certificate does not prove its id, so the other members would refuse it.
@@ -34,21 +34,23 @@ pub enum SystemError {
     Unproved {
         /// The process's own id.
         node_id: NodeId,
-        /// What the certificate proves.
+        /// A description of the identity that the certificate proves instead.
         why: String,
     },
-    /// The credentials have no certificate or no authorities, or their certificate cannot replace the current one.
+    /// The credentials lack a certificate or a CA, or their certificate cannot replace the current one.
     #[cfg(feature = "_tls-any")]
     #[error("{}", refused(.0))]
     Credentials(#[from] CredentialsError),
-    /// The system was set up without TLS, and has no credentials that could be replaced.
+    /// The system does not use TLS, so it has no credentials to replace.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     #[error("the system does not use TLS; set it up with credentials")]
     NoTls,
-    /// The system serves already, or has been stopped.
-    #[error("the system serves already, or has been stopped; serve all services with one router")]
+    /// The system is already serving, or has been stopped.
+    #[error(
+        "the system is already serving, or has been stopped; serve all services with one router"
+    )]
     ServesAlready,
-    /// The members' addresses or the options of their connections are not valid, or the membership cannot be changed.
+    /// A member address or connection option is invalid, or a membership change failed.
     #[error(transparent)]
     Manager(#[from] ManagerError),
     /// The process cannot listen on its address, or the server failed.
@@ -58,12 +60,12 @@ pub enum SystemError {
 
 debug_is_text!(SystemError);
 
-/// Why a system does not take credentials.
+/// Formats a credentials error for a system.
 #[cfg(feature = "_tls-any")]
 fn refused(error: &CredentialsError) -> String {
     match error {
         CredentialsError::NotValidNow { .. } => error.to_string(),
-        _ => format!("members of a system need a certificate and authorities: {error}"),
+        _ => format!("members of a system need a certificate and a CA: {error}"),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Systems of peers: processes that serve and call each other.
+//! A cluster member that both serves and calls its peers.
 
 mod builder;
 mod error;
@@ -9,7 +9,6 @@ mod tls;
 pub use builder::SystemBuilder;
 pub use error::SystemError;
 
-use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -35,24 +34,24 @@ use crate::server::accept::Incoming;
 use crate::server::peer::{Clients, Members};
 use crate::server::service::Servable;
 use crate::server::{Server, ServerError, ended};
-use crate::util::{AbortOnDrop, Mutex};
+use crate::util::{AbortOnDrop, Mutex, debug_fields};
 
-/// One process of a system of peers, which serve each other and call each other: a [`Manager`] and a [`Server`] that
-/// know who is a member.
+/// One member of a cluster whose members call each other. It combines a [`Manager`] and a [`Server`] with a shared
+/// member list.
 ///
-/// A cheap handle: clones are the same system.
+/// Cloning is cheap, and clones refer to the same system.
 ///
-/// * **Membership** is fixed until it is changed. [`configuration`](Self::configuration) has all members, this process
-///   included, whether they are connected or not: a majority is a majority of the members. A member that is down fails
-///   with `Unavailable` in each call.
-/// * **Connectivity** is separate. All members are connected in the background, in whatever order they start, and
-///   connected again after a failure; [`connectivity`](Self::connectivity) reports the state and its changes.
-/// * **Identity**: members introduce themselves when they call and when they are called. A handler gets the id of a
-///   calling member from [`Context::peer`](crate::Context::peer). A member that answers with another id than expected is
-///   refused. Without TLS a claimed id is believed; with `SystemBuilder::tls` it is proved by a certificate. If two
-///   processes claim one id, the newer one is believed, and the older one's stream ends.
-/// * **Clients** that accept calls can be called, too, without an address of their own: [`clients`](Self::clients).
-/// * **Calls to itself** do not use the network. They keep all rules of other calls: order, deadlines, bounds.
+/// * **Membership** changes only when you change it. [`configuration`](Self::configuration) contains all members,
+///   including this process, whether or not they are connected. A majority is therefore always a majority of all
+///   members. Calls to a member that is down fail with `Unavailable`.
+/// * **Connectivity** is separate. Members may start in any order; the system connects and reconnects in the
+///   background. [`connectivity`](Self::connectivity) reports the state and its changes.
+/// * **Identity**: members send their ids in requests and responses. A handler gets the caller's id from
+///   [`Context::peer`](crate::Context::peer). A server that responds with an unexpected id is rejected. Ids are
+///   authenticated only with `SystemBuilder::tls`. If two processes claim one id, the newer one wins, and the older
+///   one's stream is closed.
+/// * **Clients** that accept calls can be called without listening on an address; see [`clients`](Self::clients).
+/// * **Calls to itself** bypass the network, with the same ordering, deadlines and limits as other calls.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -91,7 +90,7 @@ struct SystemParts {
     unserved: Mutex<Option<Unserved>>,
 }
 
-/// What waits to be served.
+/// The connection sources, held until the system starts serving.
 struct Unserved {
     incoming: Incoming,
     /// The process's connections to itself.
@@ -99,10 +98,10 @@ struct Unserved {
 }
 
 impl System {
-    /// Sets up the process with the id `id` in a system of `members`, each with its id and address (`host:port`). The
-    /// process itself is one of them.
+    /// Returns a builder for the member `id`. `members` lists the id and address (`host:port`) of every member,
+    /// including this one.
     ///
-    /// All members have to be given the same ids and addresses. Ids are from 1 on.
+    /// All members must use the same list. Ids start at 1.
     pub fn builder<I: Into<NodeId>, A: Into<String>>(
         id: impl Into<NodeId>,
         members: impl IntoIterator<Item = (I, A)>,
@@ -112,34 +111,33 @@ impl System {
         SystemBuilder::new(id.into(), members.collect())
     }
 
-    /// This process's id.
+    /// Returns this process's id.
     pub fn id(&self) -> NodeId {
         self.0.id
     }
 
-    /// The address that this process listens on. `None` if that is a Unix socket, or if it was given its connections by
+    /// Returns the address that this process listens on, or `None` if it uses a Unix socket or
     /// [`SystemBuilder::accept`].
     pub fn address(&self) -> Option<SocketAddr> {
         self.0.address
     }
 
-    /// The connections to the members.
+    /// Returns the manager of the connections to the members.
     pub fn manager(&self) -> &Manager {
         &self.0.manager
     }
 
-    /// The configuration of all members that there are now, this process included, connected or not.
+    /// Returns a snapshot of all members, connected or not, including this process.
     pub fn configuration(&self) -> Configuration {
         self.0.manager.configuration()
     }
 
-    /// All members that there are at the time of each call, for services that follow those that are added and removed;
-    /// see [`Membership`].
+    /// Returns a [`Membership`] that resolves to the current members at the time of each call.
     pub fn membership(&self) -> Membership {
         self.0.manager.membership()
     }
 
-    /// The configuration of all members but this process.
+    /// Returns a snapshot of all members except this process.
     ///
     /// # Errors
     ///
@@ -148,23 +146,23 @@ impl System {
         self.configuration().without([self.id()])
     }
 
-    /// Which members are connected now, this process included once it serves; see [`Connectivity`].
+    /// Returns the members' [`Connectivity`]. This process counts as connected once it serves.
     pub fn connectivity(&self) -> Connectivity {
         self.0.manager.connectivity()
     }
 
-    /// The clients that accept calls from this process and are connected now; see [`Clients`].
+    /// Returns the connected [`Clients`] that accept calls from this process.
     pub fn clients(&self) -> &Clients {
         &self.0.clients
     }
 
-    /// Adds a member. It is connected in the background. Configurations that exist do not change:
-    /// [`configuration`](Self::configuration) has the member from now on. Only this process learns of it; how all
-    /// members come to agree on a new set is up to the protocol that they run.
+    /// Adds a member and connects to it in the background. Existing configurations do not change; call
+    /// [`configuration`](Self::configuration) for a new one. The change is local to this process, so your protocol must
+    /// make the members agree on it.
     ///
     /// # Errors
     ///
-    /// Those of [`Manager::add_node`].
+    /// See [`Manager::add_node`].
     ///
     /// # Panics
     ///
@@ -175,12 +173,12 @@ impl System {
         Ok(node)
     }
 
-    /// Moves a member to another `address` (`host:port`), where it is connected from now on. Its id and its streams to this
-    /// process stay, and so do the configurations that have it. Only this process learns of it.
+    /// Changes a member's `address` (`host:port`). The member keeps its id and its streams to this process, and stays
+    /// in existing configurations. The change is local to this process.
     ///
     /// # Errors
     ///
-    /// Those of [`Manager::set_address`].
+    /// See [`Manager::set_address`].
     ///
     /// # Panics
     ///
@@ -193,12 +191,12 @@ impl System {
         self.0.manager.set_address(id.into(), address)
     }
 
-    /// Makes a member be at this `address` (`host:port`): it is added, moved, or left as it is. For protocols whose log says
-    /// where members are, and may say it again.
+    /// Adds a member at `address` (`host:port`), or updates its address. This is idempotent, which suits protocols that
+    /// replay membership changes from a log.
     ///
     /// # Errors
     ///
-    /// Those of [`Manager::ensure_node`].
+    /// See [`Manager::ensure_node`].
     ///
     /// # Panics
     ///
@@ -213,8 +211,8 @@ impl System {
         Ok(node)
     }
 
-    /// Removes a member. Its streams are closed in both directions, and calls on it fail with `Unavailable`.
-    /// Configurations that have the member keep it, as one that fails. Its id can be added again.
+    /// Removes a member and closes its streams in both directions. It stays in existing configurations, where calls to
+    /// it fail with `Unavailable`. Its id can be added again.
     ///
     /// # Errors
     ///
@@ -226,14 +224,14 @@ impl System {
         Ok(())
     }
 
-    /// Makes these the members, each with its id and address (`host:port`), in one step: adds, moves and removes what is
-    /// needed. For protocols that agree on whole sets of members, and call this with each of them.
+    /// Replaces the member list atomically, adding, updating and removing members as needed. Each member has an id and
+    /// an address (`host:port`). This suits protocols that agree on complete member lists.
     ///
-    /// This process is a member of the new set only if it is given. Only this process learns of the change.
+    /// This process remains a member only if it is listed. The change is local to this process.
     ///
     /// # Errors
     ///
-    /// Those of [`Manager::set_nodes`]. Nothing changes then.
+    /// See [`Manager::set_nodes`]. On error, nothing changes.
     ///
     /// # Panics
     ///
@@ -251,16 +249,15 @@ impl System {
         Ok(())
     }
 
-    /// Replaces the certificate, the private key and the authorities that were given to [`SystemBuilder::tls`], for all
-    /// connections that are made from now on, in both directions. Connections that exist go on, so no call is lost.
+    /// Replaces the certificate, private key and CAs of [`SystemBuilder::tls`] for new connections in both directions.
+    /// Existing connections stay open, so no call is lost.
     ///
-    /// To change the authority, first give all members credentials that trust both, then certificates of the new one,
-    /// then credentials that trust the new one alone.
+    /// `docs/identity.md` in the repository describes how to rotate the CA.
     ///
     /// # Errors
     ///
-    /// If the certificate has expired, is not valid yet or does not prove this process's id, there is no certificate or no
-    /// authority, or the system does not use TLS. The credentials stay as they are then.
+    /// If the certificate has expired, is not valid yet or does not prove this process's id, the certificate or CA is
+    /// missing, or the system does not use TLS. On error, the credentials do not change.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn replace_credentials(&self, credentials: Credentials) -> Result<(), SystemError> {
         let tls = self.0.tls.as_ref().ok_or(SystemError::NoTls)?;
@@ -275,7 +272,7 @@ impl System {
     ///
     /// # Errors
     ///
-    /// [`SystemError::ServesAlready`] at the second call.
+    /// [`SystemError::ServesAlready`] if called more than once.
     ///
     /// # Panics
     ///
@@ -296,7 +293,7 @@ impl System {
         if let Some(tls) = &self.0.tls {
             server.tls = Some(tls.credentials.clone());
         }
-        // Members also call on the streams that this process opens, and their handlers know the members, too.
+        // Join first, so that the handlers of reverse calls also see the membership.
         server.router = server.router.join(members.clone());
         reverse.begin(server.router.reverse_server());
         Ok(RunningSystem::start(
@@ -309,15 +306,11 @@ impl System {
     }
 }
 
-impl fmt::Debug for System {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("System")
-            .field("id", &self.id())
-            .field("address", &self.address())
-            .field("members", &self.configuration())
-            .finish_non_exhaustive()
-    }
-}
+debug_fields!(System, |it| {
+    id: it.id(),
+    address: it.address(),
+    members: it.configuration(),
+});
 
 /// A [`System`] that serves in the background. [`System::serve`] starts it.
 ///
@@ -331,7 +324,7 @@ pub struct RunningSystem {
     stop: DropGuard,
 }
 
-/// Reports the peers that connect, and those that are lost.
+/// Logs peers as they connect and disconnect.
 async fn tell(own: NodeId, mut peers: ConnectivityEvents) {
     while let Some(event) = peers.next().await {
         match event {
@@ -364,7 +357,7 @@ impl RunningSystem {
             let grace = server.grace;
             let served = async {
                 let served = server.run_accepting(incoming, stopped.cancelled()).await;
-                // It may have ended by itself.
+                // The server may have stopped without being asked to.
                 stopped.cancel();
                 served
             };
@@ -372,14 +365,14 @@ impl RunningSystem {
                 stopped.cancelled().await;
                 let stopped_at = Instant::now();
                 drop(telling);
-                // What has not ended by then is cut off, as it is at the server.
+                // Reverse calls get the same grace period as the server's calls.
                 if let Some(server) = calls.end() {
                     let _ = tokio::time::timeout(grace, server.ended()).await;
                 }
                 stopped_at
             };
             let (served, stopped_at) = futures::join!(served, answered);
-            // Handlers may call their peers until they have ended.
+            // The manager closes last, because running handlers may still call their peers.
             let remaining = grace.saturating_sub(stopped_at.elapsed());
             if let Err(error) = closing.shutdown(remaining).await {
                 telemetry::shutdown_incomplete(&error.to_string());
@@ -394,7 +387,7 @@ impl RunningSystem {
         }
     }
 
-    /// Ends the system at once, as if its process had been killed.
+    /// Stops the system immediately, as if its process had been killed.
     pub(crate) fn abort(&self) {
         self.task.abort();
         self.manager.close();

@@ -5,18 +5,17 @@ use crate::client::stream::ReverseService;
 use crate::server::service::{Router, Servable};
 
 impl ManagerBuilder {
-    /// Accepts calls from the nodes, which `services` serve: one [`ReplicaServer`](crate::server::ReplicaServer), or a
-    /// [`Router`] of several.
+    /// Serves calls from the nodes with `services`: one [`ReplicaServer`](crate::server::ReplicaServer), or a
+    /// [`Router`] with several.
     ///
-    /// The calls arrive on the node streams that this process opens, so that it needs no address of its own. Their
-    /// handlers run as at a server: in the order in which the node sent the requests, until they call
-    /// [`release`](crate::Context::release), within the router's
-    /// [`StreamLimits`](crate::server::StreamLimits). [`Context::peer`](crate::Context::peer) is the id of the node.
-    /// Requests that wait for them are limited by [`queue_limit`](Self::queue_limit); further ones are refused, because
-    /// the replies to this process's own calls come on the same stream.
+    /// The calls arrive on the node streams that this process opens, so it does not need to listen. Handlers run as on
+    /// a server: in request order unless they call [`release`](crate::Context::release), and within the router's
+    /// [`StreamLimits`](crate::server::StreamLimits). [`Context::peer`](crate::Context::peer) returns the node's id.
+    /// Requests beyond [`queue_limit`](Self::queue_limit) are rejected, because backpressure would also block the
+    /// replies to this process's own calls.
     ///
-    /// Nodes that call their clients are servers with [`Server::clients`](crate::Server::clients), and those of Gorums
-    /// for Go. The streams are opened at once, as with [`keep_connected`](Self::keep_connected).
+    /// Servers with [`Server::clients`](crate::Server::clients) can make such calls, and so can servers of Gorums for
+    /// Go. The streams are opened immediately, as with [`keep_connected`](Self::keep_connected).
     ///
     /// ```no_run
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }

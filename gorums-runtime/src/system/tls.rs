@@ -1,4 +1,4 @@
-//! Members that prove their ids by TLS.
+//! Mutual TLS between the members of a system.
 
 use super::error::SystemError;
 use crate::client::manager::Manager;
@@ -7,20 +7,17 @@ use crate::net::tls::{
 };
 use crate::rpc::NodeId;
 
-/// TLS among the members of a system.
+/// A system's TLS settings.
 pub(super) struct SystemTls {
     /// The credentials of new connections, in both directions.
     pub(super) credentials: RotatingCredentials,
-    /// How the members' certificates prove their ids.
+    /// The rule that maps certificates to ids.
     pub(super) proof: Proof,
 }
 
 impl SystemTls {
-    /// TLS with `credentials`, whose certificate is checked later, once the members are known.
-    ///
-    /// # Errors
-    ///
-    /// If they have no certificate or no authorities.
+    /// Checks that `credentials` have a certificate and a CA. The certificate's id is checked later, once the members
+    /// are known.
     pub(super) fn new(credentials: Credentials, proof: Proof) -> Result<Self, CredentialsError> {
         credentials.check_client()?;
         credentials.check_server()?;
@@ -36,7 +33,7 @@ impl SystemTls {
             .replace(credentials.require_client_certificates())
     }
 
-    /// How the process connects to other members.
+    /// Returns the TLS settings for outgoing connections.
     pub(super) fn dialled(&self) -> Dialled {
         Dialled {
             credentials: self.credentials.clone(),
@@ -44,11 +41,7 @@ impl SystemTls {
         }
     }
 
-    /// Checks that `credentials` prove that the process is member `id`, one of the nodes of `manager`.
-    ///
-    /// # Errors
-    ///
-    /// If they do not.
+    /// Checks that `credentials` prove the identity of the member `id`.
     pub(super) fn check(
         &self,
         credentials: &Credentials,

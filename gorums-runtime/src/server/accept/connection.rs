@@ -1,4 +1,4 @@
-//! Connections that the server can close.
+//! A server-side connection with handshake, stall and shutdown timeouts.
 
 use std::io;
 use std::pin::Pin;
@@ -25,53 +25,52 @@ use crate::wire::PATH;
 /// Length of the HTTP/2 client preface. Once it has arrived, pings detect a client that goes silent.
 const PREFACE: usize = 24;
 
-/// The first byte of a TLS handshake. The preface of HTTP/2 begins with a letter.
+/// First byte of a TLS handshake. The HTTP/2 preface starts with a letter instead.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// A connection that fails once the server closes it. Otherwise tonic keeps a connection open as long as its calls
-/// last.
+/// A connection that the server can force to close, by failing its I/O. tonic 0.14 would otherwise keep it open until
+/// its last call ends.
 pub(crate) struct Closable {
     connection: BoxedConnection,
     info: ConnectionInfo,
     closing: Closing,
-    /// Ready when all connections have to close.
+    /// Completes when the server closes all connections.
     closed: Seldom<Cancelled>,
-    /// What closes the connection, unless the client completes the handshakes of TLS, if the server uses it, and of HTTP/2: the end
-    /// of its time, and a shutdown. `None` once it has.
+    /// The handshake timer and the shutdown signal; either closes the connection. `None` once the TLS and HTTP/2
+    /// handshakes are complete.
     handshake: Option<(Alarm, Cancelled)>,
-    /// How many bytes of HTTP/2 were read until then.
+    /// Bytes of the HTTP/2 preface read so far.
     read: usize,
-    /// What HTTP/2 has written, until it retires the connection, as it does when that has reached its greatest age.
+    /// Scans the output for a GOAWAY, which hyper 1 does not report to open streams. `None` once one was sent.
     written: Option<Frames>,
-    /// Ends the node streams that are still there a while after that.
+    /// Expires when the grace period after the GOAWAY ends.
     retirement: Option<Alarm>,
-    /// Goes off when the client has taken nothing for too long. `None` while nothing waits to be written.
+    /// Expires when a write has been blocked for the stall timeout. `None` while no write is blocked.
     stalled: Option<Alarm>,
     /// Bounds the lingering close. `None` until the write half is shut down.
     linger: Option<Alarm>,
-    /// The connection's share of the server's connection limit. `None` for those of the process to itself.
+    /// Counts against the server's connection limit. `None` for in-process connections.
     _place: Option<OwnedSemaphorePermit>,
 }
 
 type Cancelled = Pin<Box<WaitForCancellationFutureOwned>>;
 
-/// Tells connections when to close.
+/// The signals and timeouts that close a connection.
 #[derive(Clone, Debug)]
 pub(crate) struct Closing {
     /// Cancelled when all connections have to close.
     pub(crate) close: CancellationToken,
     /// Cancelled when the server shuts down, which closes connections whose handshakes are incomplete.
     pub(crate) stopping: CancellationToken,
-    /// How long the handshakes may take.
+    /// Max duration of the TLS and HTTP/2 handshakes.
     pub(crate) handshake_timeout: Duration,
-    /// How long clients may take nothing of what is written.
+    /// Max time that a write may stay blocked.
     pub(crate) stall_timeout: Duration,
     /// How long clients may stay on a connection after its GOAWAY, and how long a close lingers.
     pub(crate) grace: Duration,
 }
 
 impl Closable {
-    /// Wraps `accepted`, which fails once `closing` tells it to close.
     pub(crate) fn new(
         accepted: AcceptedConnection,
         place: Option<OwnedSemaphorePermit>,
@@ -99,7 +98,7 @@ impl Closable {
         }
     }
 
-    /// Does what is due. Fails once the connection has to close.
+    /// Polls the timers and signals, and fails if the connection must close.
     fn poll_open(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         let retirement = &mut self.retirement;
         if retirement
@@ -111,14 +110,14 @@ impl Closable {
         let is_shut_out = self.handshake.as_mut().is_some_and(|(late, stopping)| {
             late.poll_unpin(cx).is_ready() || stopping.poll_unpin(cx).is_ready()
         });
-        match is_shut_out || self.closed.poll_unpin(cx).is_ready() {
-            true => Err(io::ErrorKind::ConnectionAborted.into()),
-            false => Ok(()),
+        if is_shut_out || self.closed.poll_unpin(cx).is_ready() {
+            return Err(io::ErrorKind::ConnectionAborted.into());
         }
+        Ok(())
     }
 
-    /// Performs an `operation` that writes. It fails once the client has taken nothing for too long: HTTP/2 could not even write
-    /// that it gives the connection up, and would wait for ever.
+    /// Polls a write `operation`, and fails it after the stall timeout. h2 0.4 would wait forever, because it cannot
+    /// even write its GOAWAY.
     fn poll_out<T>(
         &mut self,
         cx: &mut Context<'_>,
@@ -163,13 +162,13 @@ impl Closable {
         }
     }
 
-    /// Notes that `bytes` were read.
+    /// Tracks the progress of the handshake, and logs a client that attempts TLS on a plaintext server.
     fn note_read(&mut self, bytes: &[u8]) {
         if self.handshake.is_none() {
             return;
         }
         if self.read == 0 && bytes.first() == Some(&TLS_HANDSHAKE) {
-            let why = "the client connects by TLS, and this server does not use it; give the server credentials";
+            let why = "the client attempted TLS, but this server does not use TLS; give the server credentials";
             let mut extensions = Extensions::new();
             (self.info.origin)(&mut extensions);
             telemetry::handshake_failed(why, address(&extensions));
@@ -180,7 +179,7 @@ impl Closable {
         }
     }
 
-    /// Notes that `bytes` were written.
+    /// Starts the grace period if `bytes` contain a GOAWAY.
     fn note_written(&mut self, bytes: &[u8]) {
         let written = &mut self.written;
         if written.as_mut().is_some_and(|frames| frames.pass(bytes)) {
@@ -202,7 +201,7 @@ impl Connected for Closable {
     }
 }
 
-/// What the requests of a connection have among their extensions until it is revealed to the services.
+/// Per-connection state, which tonic adds to the extensions of each request.
 #[derive(Clone)]
 pub(crate) struct ConnectionInfo {
     origin: Origin,
@@ -212,7 +211,7 @@ pub(crate) struct ConnectionInfo {
 }
 
 impl ConnectionInfo {
-    /// Replaces itself among the extensions of a `request` by its parts, of which only node streams need all.
+    /// Replaces this extension of `request` with its fields. Some are added only for node streams.
     pub(crate) fn reveal(mut request: http::Request<Body>) -> http::Request<Body> {
         let is_node_stream = request.uri().path() == PATH;
         let extensions = request.extensions_mut();

@@ -24,30 +24,28 @@ use crate::net::io::{BoxedConnection, Connection};
 use crate::net::tls::{Accepted, RotatingCredentials};
 use crate::observe::telemetry::{self, Throttle};
 
-/// Wait after the first failure to accept a connection. It doubles with each further failure.
+/// Back-off after the first accept error. It doubles with each further error.
 const FIRST_DELAY: Duration = Duration::from_millis(5);
 
-/// Upper bound of that wait.
 const LONGEST_DELAY: Duration = Duration::from_secs(1);
 
-/// Where the connections of a server come from.
+/// The source of a server's connections.
 pub(crate) enum Incoming {
-    /// TCP.
     Tcp(TcpListener),
-    /// A stream of the user's, of connections of any kind.
+    /// Connections of any other kind, such as Unix sockets or a user-provided stream.
     Connections(BoxStream<'static, io::Result<BoxedConnection>>),
 }
 
-/// A connection of any kind that was accepted. All have this type, so that what serves them is compiled once.
+/// An accepted connection. It is type-erased, so that the server is compiled only once.
 pub(crate) struct AcceptedConnection {
     connection: BoxedConnection,
     origin: Origin,
 }
 
-/// Adds what is known of a connection to the extensions of its requests.
+/// Adds a connection's address and certificates to the extensions of a request.
 type Origin = Arc<dyn Fn(&mut Extensions) + Send + Sync>;
 
-// It need not be TCP, and has no addresses then. Of any lifetime, because the compiler forgets in futures which one it is.
+// A boxed connection has no address. The impl covers every lifetime because rustc erases lifetimes inside futures.
 impl Connected for Pin<Box<dyn Connection + '_>> {
     type ConnectInfo = ();
 
@@ -65,7 +63,7 @@ impl AcceptedConnection {
         }
     }
 
-    /// A connection that is not encrypted.
+    /// Wraps a plaintext connection.
     pub(super) fn plain(connection: impl Connection + Connected) -> Self {
         let info = connection.connect_info();
         Self::new(connection, move |extensions| {
@@ -73,7 +71,7 @@ impl AcceptedConnection {
         })
     }
 
-    /// A connection by TLS, with the credentials that are current now.
+    /// Wraps a connection in TLS, using the current credentials.
     #[cfg(feature = "_tls-any")]
     pub(super) fn encrypted(
         connection: impl Connection + Connected,
@@ -85,7 +83,6 @@ impl AcceptedConnection {
     }
 }
 
-/// Why no connection was accepted.
 pub(super) type AcceptError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Accepts the connections of `incoming`, at most `max` at once. Closes further ones.
@@ -170,7 +167,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn the_wait_after_a_failure_grows_to_its_bound_and_begins_anew_after_a_success() {
+    async fn accept_backoff_doubles_up_to_max_and_resets_on_success() {
         let outcomes = (0..20).map(|n| match n {
             15 => Ok(()),
             _ => Err(io::Error::other("too many open files").into()),
@@ -188,7 +185,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_connection_that_breaks_before_it_is_accepted_does_not_delay_the_next() {
+    async fn aborted_connection_causes_no_backoff() {
         let aborted = io::Error::from(io::ErrorKind::ConnectionAborted);
         let outcomes = [Err(aborted.into()), Ok(())];
         let mut accepting = pin!(accepting(futures::stream::iter(outcomes), 1));

@@ -31,7 +31,7 @@ use crate::wire::{FAILURES, RpcStatus};
 
 type Handled<T> = BoxFuture<'static, Result<T, Status>>;
 
-/// Handles a call by its encoded request, or the stream of them, within the server's interceptors, if it has any.
+/// Handler of a method with one reply. `I` is the encoded request, or a request stream.
 type WithReply<I> =
     Arc<dyn Fn(Context, I, Option<&Interceptors>) -> Handled<AnyMessage> + Send + Sync>;
 type WithReplies<I> =
@@ -49,16 +49,16 @@ type WithFailures = Arc<
         + Sync,
 >;
 
-/// Options of a service's messages and handlers.
+/// Per-service timeout and compression settings.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ServiceOptions {
-    /// How long a handler may take. `None`: no limit.
+    /// The handler timeout, if any.
     pub(crate) timeout: Option<Duration>,
     pub(crate) accept_compressed: EnabledCompressionEncodings,
     pub(crate) send_compressed: EnabledCompressionEncodings,
 }
 
-/// Handles the plain gRPC calls of one method.
+/// The plain gRPC handler of one method.
 #[derive(Clone)]
 pub(crate) enum PlainHandler {
     Unary(WithReply<Bytes>),
@@ -89,7 +89,7 @@ impl PlainHandler {
         }
         let mut grpc = Grpc::new(AnyCodec)
             .apply_compression_config(options.accept_compressed, options.send_compressed)
-            // A reply that is too large fails before it is encoded.
+            // The size of a reply is checked separately, before it is encoded.
             .apply_max_message_size_config(Some(terms.max_message_size.most()), None);
         match self.clone() {
             Self::Unary(handle) => {
@@ -155,18 +155,17 @@ impl PlainHandler {
     }
 }
 
-/// What the calls of one HTTP request have in common: tonic's traits allow several, and there is one.
+/// The server state that one plain gRPC call needs.
 struct PlainCalls {
     method: &'static MethodDescriptor,
-    /// How long the handler may take. `None`: no limit.
+    /// The handler timeout, if any.
     timeout: Option<Duration>,
     meter: HandlerMeter,
     terms: Arc<Terms>,
 }
 
 impl PlainCalls {
-    /// Splits a request into the context of its call and the message. `requests` are those of a stream, which are read from the
-    /// body itself.
+    /// Splits `request` into a context and a message. `requests` is the request stream of a client-streaming call.
     fn context<T>(&self, request: Request<T>, requests: Option<Requests>) -> (Context, T) {
         Context::of(self.method, request, requests, self.timeout, &self.meter)
     }
@@ -175,7 +174,7 @@ impl PlainCalls {
         self.terms.interceptors.as_ref()
     }
 
-    /// Takes the stream of requests out of the HTTP request that carries it.
+    /// Takes the body of a client-streaming `request`.
     fn take_requests(&self, request: &mut http::Request<Body>) -> Requests {
         begin_large(request.extensions_mut());
         let Terms { peers, limits, .. } = &*self.terms;
@@ -184,7 +183,7 @@ impl PlainCalls {
         Requests::take(request, ahead, self.terms.max_message_size)
     }
 
-    /// Waits for the handler's reply, which may not have more bytes than the limit.
+    /// Waits for the handler's reply and checks its size.
     fn reply(
         &self,
         context: Context,
@@ -200,7 +199,7 @@ impl PlainCalls {
         })
     }
 
-    /// Starts the handler, and sends its replies as they come.
+    /// Starts the handler and returns its reply stream.
     fn replies(
         &self,
         context: Context,

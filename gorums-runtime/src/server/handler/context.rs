@@ -1,4 +1,4 @@
-//! A handler's view of its call.
+//! The per-call context that handlers receive.
 
 use std::future::poll_fn;
 use std::net::SocketAddr;
@@ -40,13 +40,12 @@ type Handler<F> = Timed<F>;
 #[cfg(not(feature = "metrics"))]
 type Handler<F> = Serving<F>;
 
-/// What a handler knows about its call besides the request: who calls, the caller's metadata, how much time is left,
-/// and whether the caller still waits.
+/// Information about the call being handled: the caller's identity, metadata, deadline and cancellation state.
 ///
-/// A cheap handle. Clones refer to the same call and may outlive the handler.
+/// Cloning is cheap. Clones refer to the same call and may outlive the handler.
 ///
-/// A handler always runs to its end, even if its caller gives up, so that it never leaves an update half done. A
-/// handler that works for long should watch [`cancelled`](Self::cancelled):
+/// A handler always runs to completion, even if its call is cancelled, so that it never leaves an update half done. A
+/// long-running handler should watch [`cancelled`](Self::cancelled):
 ///
 /// ```
 /// use gorums_runtime::Context;
@@ -55,16 +54,16 @@ type Handler<F> = Serving<F>;
 /// async fn search(ctx: &Context, work: impl Future<Output = u64>) -> Result<u64, Status> {
 ///     tokio::select! {
 ///         found = work => Ok(found),
-///         () = ctx.cancelled() => Err(Status::cancelled("nobody waits for the result")),
+///         () = ctx.cancelled() => Err(Status::cancelled("the search was cancelled")),
 ///     }
 /// }
 /// ```
 #[derive(Clone)]
 pub struct Context {
     state: Arc<ContextState>,
-    /// The metadata as interceptors have changed it.
+    /// The metadata, if an interceptor has modified it.
     changed: Option<Arc<MetadataMap>>,
-    /// The parent of the handler's span, if it is in another process.
+    /// The remote parent of the handler's span.
     #[cfg(feature = "opentelemetry")]
     parent: Option<opentelemetry::Context>,
 }
@@ -81,22 +80,22 @@ debug_fields!(Context, |it| {
 struct ContextState {
     method: &'static MethodDescriptor,
     peer: Arc<Peer>,
-    /// The metadata of this call alone, if it came on a node stream.
+    /// The per-call metadata of a node stream request.
     entries: Entries,
-    /// The metadata of the stream and the call together; merged when a handler first asks for it.
+    /// The stream's headers merged with the per-call metadata, computed on first use.
     metadata: OnceLock<MetadataMap>,
     deadline: Deadline,
     abandoned: Abandoned,
-    /// Calls on node streams have one.
+    /// Present for calls on node streams.
     turn: Option<Turn>,
-    /// Calls with a stream of requests have one.
+    /// Present for client-streaming calls.
     requests: Option<Requests>,
     timer: HandlerTimer,
 }
 
 impl Context {
-    /// Splits the plain gRPC `request` of `method` into its context and its message. A stream of `requests` ends with the call.
-    /// `limit` bounds the time of the handler, and `meter` measures it.
+    /// Splits a plain gRPC `request` into a context and a message. Cancelling the call aborts the `requests` stream.
+    /// `limit` is the handler timeout.
     pub(crate) fn of<T>(
         method: &'static MethodDescriptor,
         request: Request<T>,
@@ -114,8 +113,8 @@ impl Context {
         (Self::with(state), message)
     }
 
-    /// Creates the context of a call of `method` on a node stream of `peer`, whose request has these `entries` and this `deadline`.
-    /// Reuses the memory of `recycled`, a context of the same stream. `meter` measures the handler, which belongs to `burst`.
+    /// Creates the context of a node stream call. Reuses the allocation of `recycled`, which must come from the same
+    /// stream.
     #[inline]
     pub(crate) fn on_stream(
         method: &'static MethodDescriptor,
@@ -131,7 +130,7 @@ impl Context {
             state.turn = Some(Turn::default());
             Self::with(state)
         });
-        // Nobody else has it yet.
+        // Always succeeds, because a new or recycled context has no clones.
         if let Some(state) = Arc::get_mut(&mut context.state) {
             state.method = method;
             state.entries = entries;
@@ -150,15 +149,14 @@ impl Context {
         }
     }
 
-    /// Measures the handler.
+    /// Returns the timer that records the handler's duration.
     #[inline]
     pub(crate) fn timer(&self) -> &HandlerTimer {
         &self.state.timer
     }
 
-    /// Empties the context of an answered call so that the stream's next call can reuse its memory. Returns `None` if
-    /// the handler has kept a clone. Saves an allocation per call: `bench/benches/instructions.rs` counts what a call
-    /// costs.
+    /// Resets the context of a finished call for reuse, which saves an allocation per call. Returns `None` if the
+    /// handler kept a clone.
     #[inline]
     pub(crate) fn recycle(mut self) -> Option<Self> {
         let inner = Arc::get_mut(&mut self.state)?;
@@ -182,8 +180,8 @@ impl Context {
 
     /// Awaits `future`, and [releases](Self::release) the client's next request as soon as it has been polled once.
     ///
-    /// For what has to begin in the order of the requests, but not to end in it: a command that is put into a queue, for
-    /// example, whose outcome comes later.
+    /// Use this for work that must start in request order but may finish in any order, such as enqueueing a command and
+    /// then waiting for its result.
     ///
     /// ```
     /// # use gorums_runtime::Context;
@@ -194,8 +192,8 @@ impl Context {
     /// #     command: String,
     /// # ) -> Result<u64, Box<dyn std::error::Error>> {
     /// let index = ctx.release_while(async {
-    ///     let (tell, written) = oneshot::channel();
-    ///     log.try_send((command, tell))?;
+    ///     let (done, written) = oneshot::channel();
+    ///     log.try_send((command, done))?;
     ///     Ok::<_, Box<dyn std::error::Error>>(written.await?)
     /// });
     /// # index.await
@@ -211,7 +209,7 @@ impl Context {
         .await
     }
 
-    /// Ready once the next request may be handled.
+    /// Returns `Ready` once [`release`](Self::release) has been called.
     pub(crate) fn poll_released(&self, cx: &mut std::task::Context<'_>) -> Poll<()> {
         match &self.state.turn {
             Some(turn) => turn.poll_over(cx),
@@ -219,12 +217,12 @@ impl Context {
         }
     }
 
-    /// Returns the method that the caller called.
+    /// Returns the method being called.
     pub fn method(&self) -> &'static MethodDescriptor {
         self.state.method
     }
 
-    /// Returns the metadata that the caller sent, as the server's [interceptors](crate::interceptors) have changed it.
+    /// Returns the caller's metadata, including any changes made by [interceptors](crate::interceptors).
     pub fn metadata(&self) -> &MetadataMap {
         if let Some(changed) = &self.changed {
             return changed;
@@ -241,16 +239,16 @@ impl Context {
         })
     }
 
-    /// Returns the group that the caller names.
+    /// Returns the group that the call is addressed to.
     pub(crate) fn group(&self) -> Option<&str> {
         match self.state.entries.iter().value_of(GROUP) {
-            // Without the rest of the metadata, which takes time to merge.
+            // Avoids the cost of merging the metadata.
             Some(group) if self.changed.is_none() => Some(group),
             _ => self.metadata().get(GROUP)?.to_str().ok(),
         }
     }
 
-    /// Returns the metadata that this handle shows, to be changed. Other handles to the call do not show the changes.
+    /// Returns the metadata for modification. Existing clones of the context do not see the changes.
     pub(super) fn metadata_mut(&mut self) -> &mut MetadataMap {
         if self.changed.is_none() {
             self.changed = Some(Arc::new(self.metadata().clone()));
@@ -260,33 +258,32 @@ impl Context {
 
     /// Returns the id of the caller, if it is a member of the [`System`](crate::System) that this server belongs to.
     ///
-    /// Without TLS, a client that claims a member's id is believed. Members call themselves, too: then the id is the
-    /// system's own.
+    /// Without TLS, the id is not authenticated. When a member calls itself, this is the system's own id.
     pub fn peer(&self) -> Option<NodeId> {
         self.state.peer.member
     }
 
-    /// Returns the id that the caller says it has, whether it is a member or not. `None` if it says none, or if this
-    /// server does not belong to a [`System`](crate::System).
+    /// Returns the id that the caller claims, even if it is not a member. Returns `None` if the caller sent no id, or
+    /// if this server does not belong to a [`System`](crate::System).
     ///
-    /// For protocols by which the members change: a process that was away when they did is called by members that it does
-    /// not know yet. Without TLS, the caller is believed. With it, a certificate has to prove the id by its URI or by the
-    /// rule of [`SystemBuilder::identify_by`](crate::SystemBuilder::identify_by); that of one who is no member
-    /// cannot prove it by its host.
+    /// This is useful for reconfiguration: a process that missed a membership change receives calls from members that
+    /// it does not know yet. Without TLS, the id is not authenticated. With TLS, the certificate must prove the id
+    /// through its URI or the rule of [`SystemBuilder::identify_by`](crate::SystemBuilder::identify_by). A host name
+    /// cannot prove the id of a non-member.
     pub fn claimed_id(&self) -> Option<NodeId> {
         let stranger = || self.extensions().get().map(|&Stranger(id)| id);
         self.peer().or_else(stranger)
     }
 
-    /// Returns the configuration of all members of the [`System`](crate::System) that this server belongs to, this process
-    /// included, as there are now. `None` if the server is not that of a system.
+    /// Returns the current members of this server's [`System`](crate::System), including this process. Returns `None`
+    /// if the server does not belong to a system.
     pub fn configuration(&self) -> Option<Configuration> {
         let members: Option<&Membership> = self.extensions().get();
         members.map(Membership::now)
     }
 
-    /// Returns the caller as a node on which the handler can call it back, if the caller [accepts
-    /// calls](crate::ManagerBuilder::serve) and the server [makes them](crate::Server::clients).
+    /// Returns a node for calling the client back. Returns `None` unless the client [accepts
+    /// calls](crate::ManagerBuilder::serve) and the server [tracks its clients](crate::Server::clients).
     ///
     /// A member of a system has an address of its own, and is called through the system's
     /// [configuration](crate::System::configuration).
@@ -295,16 +292,17 @@ impl Context {
         caller.map(|Caller(node)| node)
     }
 
-    /// Returns the address that the call came from; `None` if the connection has none, such as one in memory.
+    /// Returns the caller's IP address and port, or `None` for other connections, such as in-memory ones.
     pub fn peer_address(&self) -> Option<SocketAddr> {
         self.state.peer.address
     }
 
-    /// Returns the certificates that the caller presented, its own first. `None` if it presented none or does not use TLS.
+    /// Returns the caller's certificate chain, leaf first. Returns `None` if the caller presented no certificate or
+    /// does not use TLS.
     ///
-    /// If the server's credentials have authorities, it has verified that one of them signed the first certificate, and the
-    /// caller has its key. In a [tonic server of your own](crate::server::Router), it is that server's
-    /// `client_ca_root`, and malformed certificates are none. Needs the crate's feature `tls-ring` or `tls-aws-lc`.
+    /// If the server's credentials contain CA certificates, the chain has been verified against them, and the caller
+    /// holds the private key. [Your own tonic server](crate::server::Router) verifies against its `client_ca_root`
+    /// instead, and a malformed chain yields `None`. Requires the `tls-ring` or `tls-aws-lc` feature.
     ///
     /// ```
     /// use gorums_runtime::Context;
@@ -326,7 +324,7 @@ impl Context {
         }
     }
 
-    /// Returns what the server's layers and interceptors attached to the request.
+    /// Returns the request extensions, such as those added by tower layers and tonic interceptors.
     pub fn extensions(&self) -> &Extensions {
         &self.state.peer.extensions
     }
@@ -338,7 +336,7 @@ impl Context {
         self.state.deadline.remaining()
     }
 
-    /// Returns whether the caller no longer waits: it cancelled the call, its connection broke, or the deadline passed.
+    /// Returns whether the caller cancelled the call, its connection was lost, or the deadline has passed.
     pub fn is_cancelled(&self) -> bool {
         self.is_abandoned() || self.state.deadline.has_passed()
     }
@@ -348,37 +346,37 @@ impl Context {
     ///
     /// # Cancel safety
     ///
-    /// The future may be dropped, and the method called again.
+    /// This method is cancel safe.
     pub async fn cancelled(&self) {
         tokio::select! {
+            biased;
             () = self.state.abandoned.wait() => {}
             () = self.state.deadline.alarm() => {}
         }
     }
 
-    /// Runs `future` as a part of this call: the calls that it makes inherit from this one, as those of its handler do.
-    /// For work that the handler spawns as a task of its own.
+    /// Runs `future` in the scope of this call, so that its calls are nested like the handler's own. Use this for tasks
+    /// that the handler spawns.
     ///
-    /// Calls that a handler makes are nested in the call that it serves: they end at its deadline at the latest, and
-    /// are withdrawn when its caller gives up, unless they are [independent](crate::CallOptions::independent). Metadata
-    /// is not forwarded.
+    /// A nested call inherits the deadline and cancellation of the call being handled, unless it is
+    /// [independent](crate::CallOptions::independent). Metadata is not forwarded.
     pub fn scope<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
         Serving::new(Arc::clone(&self.state) as _, Span::current(), future)
     }
 
-    /// Makes `parent` that of the handler's span.
+    /// Sets the remote parent of the handler's span.
     #[cfg(feature = "opentelemetry")]
     pub(super) fn set_parent(&mut self, parent: opentelemetry::Context) {
         self.parent = Some(parent);
     }
 
-    /// Runs the handler of the call.
+    /// Wraps `handler` with the call's span, nesting scope and duration metric.
     pub(crate) fn serve<F>(self, handler: F) -> Handler<F> {
         let span = telemetry::handler_span(self.state.method, self.state.peer.member);
         #[cfg(feature = "opentelemetry")]
         if let Some(parent) = self.parent {
             use tracing_opentelemetry::OpenTelemetrySpanExt;
-            // Without the layer of OpenTelemetry, or if it leaves the span out, there is nothing to trace.
+            // Fails only if no OpenTelemetry layer records this span.
             let _ = span.set_parent(parent);
         }
         let serving = Serving::new(self.state, span, handler);
@@ -388,7 +386,7 @@ impl Context {
         serving
     }
 
-    /// Records that the caller no longer waits.
+    /// Marks the call as cancelled by its caller, and aborts its request stream.
     pub(crate) fn abandon(&self) {
         self.state.abandoned.set();
         if let Some(requests) = &self.state.requests {
@@ -396,7 +394,7 @@ impl Context {
         }
     }
 
-    /// Returns whether [`abandon`](Self::abandon) was called.
+    /// Returns whether the caller cancelled the call. Ignores the deadline.
     pub(crate) fn is_abandoned(&self) -> bool {
         self.state.abandoned.is_set()
     }
@@ -437,7 +435,7 @@ impl Served for ContextState {
     }
 }
 
-/// Whether the caller has given up. Cheap to create, because most calls end before a handler asks.
+/// A cancellation flag. Unlike a `CancellationToken`, it does not allocate.
 #[derive(Debug, Default)]
 struct Abandoned {
     is_set: AtomicBool,
@@ -463,7 +461,7 @@ impl Abandoned {
     }
 }
 
-/// A handler's turn on a node stream. While it lasts, the next request waits.
+/// The in-order dispatch slot of a node stream. The next request waits until the handler returns or releases the slot.
 #[derive(Debug, Default)]
 struct Turn {
     is_over: AtomicBool,
@@ -478,9 +476,10 @@ impl Turn {
 
     fn poll_over(&self, cx: &mut std::task::Context<'_>) -> Poll<()> {
         self.next.register(cx.waker());
-        match self.is_over.load(Ordering::Acquire) {
-            true => Poll::Ready(()),
-            false => Poll::Pending,
+        if self.is_over.load(Ordering::Acquire) {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
         }
     }
 }

@@ -1,7 +1,6 @@
-//! Server interceptors, and the call that they see.
+//! Server interceptors.
 
 use std::borrow::Cow;
-use std::fmt;
 use std::future::ready;
 use std::sync::Arc;
 
@@ -16,21 +15,21 @@ use crate::rpc::{AnyMessage, Method, MethodDescriptor};
 use crate::server::request::panicked_at_once;
 use crate::util::{debug_fields, guarded};
 
-/// A function around each call that a server handles: before its handler, after it, or instead of it.
+/// Middleware that wraps each call on a server. It can act before the handler, after it, or instead of it.
 ///
 /// [`Router::intercept`](crate::server::Router::intercept) and [`Server::intercept`](crate::Server::intercept) add one. The
 /// first one is outermost: it sees a call first and its outcome last.
 ///
-/// An interceptor may refuse a call, wait, change the request and the metadata that the handler sees, and replace or look
-/// at the reply. It sees the calls of all methods, on node streams and over plain gRPC, of members, clients and the process
-/// itself, and those that nodes make to their client. It also sees the refusals of calls of unknown methods and of requests
-/// that do not decode, from `next`. Requests beyond a size limit are refused before.
+/// An interceptor may reject or delay a call, modify its request and metadata, and inspect or replace its reply. It
+/// runs for every method and caller on both transports, including a system's calls to itself and a node's calls to its
+/// client. It also runs for unknown methods and undecodable requests, for which `next` returns the error. Requests over
+/// a size limit are rejected before any interceptor runs.
 ///
-/// tower's layers and tonic's interceptors see HTTP requests instead. A node stream is one such request, however many calls
-/// it carries: what has to hold for each call, such as a permission, belongs here.
+/// tower layers and tonic interceptors see HTTP requests instead, and a whole node stream is a single HTTP request.
+/// Per-call checks, such as authorization, therefore belong in a `ServerInterceptor`.
 ///
-/// An interceptor runs in the turn of its call: on a node stream, the client's next request waits for it as it waits for
-/// the handler, unless either calls [`release`](Context::release). A panic fails the call with `Internal`.
+/// On a node stream, the client's next request waits for the interceptor as it does for the handler, unless either
+/// calls [`release`](Context::release). A panic fails the call with `Internal`.
 ///
 /// ```
 /// use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
@@ -55,16 +54,15 @@ use crate::util::{debug_fields, guarded};
 ///
 /// # Replies
 ///
-/// The reply of a method with one reply is a message of the method's reply type; a reply of another type fails the call. One-way
-/// methods, and those that stream their replies, reply with `()`. Of a stream of replies, an interceptor sees the end
-/// only.
+/// For a method with one reply, the returned message must have the method's reply type, or the call fails. For one-way
+/// and server-streaming methods, it is `()`. An interceptor sees only the final status of a reply stream.
 pub trait ServerInterceptor: Send + Sync + 'static {
     /// Handles a call, or lets `next` handle it.
     ///
     /// # Errors
     ///
-    /// What the caller gets in place of a reply. The caller of a one-way method gets nothing over plain gRPC, and the node's
-    /// error on a node stream.
+    /// The status is sent to the caller instead of a reply. For a one-way method, it becomes the node's error on a node
+    /// stream, and the caller does not see it over plain gRPC.
     fn intercept(
         &self,
         call: ServerCall,
@@ -72,10 +70,10 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     ) -> impl Future<Output = Result<AnyMessage, Status>> + Send;
 }
 
-/// Stands for all methods that are not known, in the contexts of their calls.
+/// Placeholder descriptor for calls to unknown methods.
 pub(crate) static UNKNOWN: MethodDescriptor = MethodDescriptor::new("/unknown/Unknown");
 
-/// An interceptor of any type.
+/// A dyn-compatible [`ServerInterceptor`].
 trait Erased: Send + Sync {
     fn intercept<'a>(
         &'a self,
@@ -96,24 +94,23 @@ impl<I: ServerInterceptor> Erased for I {
 
 type Handler = Box<dyn FnOnce(ServerCall) -> BoxFuture<'static, Result<AnyMessage, Status>> + Send>;
 
-/// Handles a call in the end; `None` stands for a stream of requests, which it has. All handlers that return an `R` have this type,
-/// so that what is around them is compiled once.
+/// The handler at the end of the chain, boxed so that the chain is compiled once per reply type. The request is `None`
+/// for client-streaming methods.
 type Innermost<R> =
     Box<dyn FnOnce(Context, Option<AnyMessage>) -> BoxFuture<'static, Result<R, Status>> + Send>;
 
-/// What is left of a call's way to its handler: the interceptors that come later, and the handler itself.
+/// The rest of the interceptor chain, followed by the handler.
 pub struct Next<'a> {
     rest: &'a [Arc<dyn Erased>],
     handler: Handler,
 }
 
 impl Next<'_> {
-    /// Lets the call go on to its handler.
+    /// Runs the remaining interceptors and the handler.
     ///
     /// # Errors
     ///
-    /// How the call fails: in a later interceptor, in the handler, or because there is no such method or its request does
-    /// not decode.
+    /// If a later interceptor or the handler fails, the method is unknown, or the request cannot be decoded.
     pub async fn run(self, call: ServerCall) -> Result<AnyMessage, Status> {
         match self.rest.split_first() {
             Some((interceptor, rest)) => {
@@ -127,18 +124,18 @@ impl Next<'_> {
 
 debug_fields!(Next<'_>, |_| {});
 
-/// The interceptors of a server, the outermost first. There is at least one.
+/// A non-empty interceptor chain, outermost first.
 #[derive(Clone)]
 pub(crate) struct Interceptors(Arc<Vec<Arc<dyn Erased>>>);
 
 impl Interceptors {
-    /// Adds an interceptor inside of those in `before`.
+    /// Appends an interceptor, creating the chain if necessary.
     pub(crate) fn push(before: &mut Option<Self>, interceptor: impl ServerInterceptor) {
         let Self(interceptors) = before.get_or_insert_with(|| Self(Arc::default()));
         Arc::make_mut(interceptors).push(Arc::new(interceptor));
     }
 
-    /// Runs a call, which `handler` handles in the end.
+    /// Runs `call` through the chain and then `handler`.
     async fn around<R: Message + 'static>(
         self,
         call: ServerCall,
@@ -157,8 +154,8 @@ impl Interceptors {
         reply.map_err(|_| of_another_type("reply", context.method()))
     }
 
-    /// Shows `interceptors` a call of the unknown method `name`. Returns how it fails: with `refusal`, unless one of them fails
-    /// it otherwise.
+    /// Runs a call to the unknown method `name` through the chain. Returns `rejection`, unless an interceptor returns a
+    /// different error.
     pub(crate) async fn refuse(
         interceptors: Option<Self>,
         context: Context,
@@ -173,7 +170,7 @@ impl Interceptors {
         match guarded(interceptors.all(call, Box::new(handler))).await {
             Ok(Err(status)) => status,
             Ok(Ok(_)) => Status::internal(format!(
-                "an interceptor replied to {name:?}, which is no method of this server"
+                "an interceptor replied to {name:?}, which is not a method of this server"
             )),
             Err(panicked) => panicked_at_once(&UNKNOWN, &panicked),
         }
@@ -188,7 +185,7 @@ impl Interceptors {
     }
 }
 
-/// Handles a call of `M` within the server's interceptors, if it has any.
+/// Runs `handler` inside the interceptor chain, if there is one.
 pub(crate) fn within<M, R, F>(
     interceptors: Option<&Interceptors>,
     context: Context,
@@ -220,7 +217,7 @@ where
     }
 }
 
-/// Like [`within`], for a call whose requests are a stream that `handler` has.
+/// Like [`intercepted`], for a client-streaming call. `handler` owns the request stream.
 pub(crate) fn within_of_stream<R, F>(
     interceptors: Option<&Interceptors>,
     context: Context,
@@ -241,19 +238,19 @@ where
 fn of_another_type(what: &str, method: &MethodDescriptor) -> Status {
     let method = method.full_name();
     Status::internal(format!(
-        "an interceptor made the {what} of {method} a message of another type"
+        "an interceptor replaced the {what} of {method} with a message of another type"
     ))
 }
 
 debug_fields!(Interceptors, |it| (it.0.len()));
 
-/// A call on its way to its handler, as a [`ServerInterceptor`] sees it.
+/// An incoming call, as passed to a [`ServerInterceptor`].
 pub struct ServerCall {
     context: Context,
-    /// The service and the method that are called, such as `register.Register/Read`.
+    /// The full method name, such as `register.Register/Read`.
     name: Cow<'static, str>,
     method: Option<&'static MethodDescriptor>,
-    /// `None` if it is a stream. An error says why no handler will run.
+    /// `None` for a request stream. An error if the method is unknown or the request cannot be decoded.
     request: Result<Option<AnyMessage>, Status>,
 }
 
@@ -268,7 +265,7 @@ impl ServerCall {
         }
     }
 
-    /// A call of the unknown method `name`.
+    /// Creates a call to the unknown method `name`.
     fn unknown(context: Context, name: String, refusal: Status) -> Self {
         Self {
             name: name.into(),
@@ -277,62 +274,54 @@ impl ServerCall {
         }
     }
 
-    /// The service and the method that are called, such as `register.Register/Read`.
+    /// Returns the full method name, such as `register.Register/Read`.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The method that is called. `None` if there is no such method here.
+    /// Returns the method being called, or `None` if the server does not have it.
     pub fn method(&self) -> Option<&'static MethodDescriptor> {
         self.method
     }
 
-    /// What the handler will know about the call: who calls, its metadata, the time left.
+    /// Returns the context that the handler will receive.
     pub fn context(&self) -> &Context {
         &self.context
     }
 
-    /// The metadata that the handler will see, to be added to or changed. The caller does not see the changes.
+    /// Returns the metadata for modification. The handler sees the changes; the caller does not.
     pub fn metadata_mut(&mut self) -> &mut MetadataMap {
         self.context.metadata_mut()
     }
 
-    /// Makes `parent` that of the handler's span.
+    /// Sets the remote parent of the handler's span.
     #[cfg(feature = "opentelemetry")]
     pub(crate) fn set_parent(&mut self, parent: opentelemetry::Context) {
         self.context.set_parent(parent);
     }
 
-    /// The request. `None` if it does not decode, there is no such method, or the method takes a stream of requests.
+    /// Returns the request, or `None` if it cannot be decoded or the method is unknown or client-streaming.
     pub fn request(&self) -> Option<&AnyMessage> {
         self.request.as_ref().ok()?.as_ref()
     }
 
-    /// The request, if its type is `T`.
+    /// Returns the request, if its type is `T`.
     pub fn request_as<T: Message + 'static>(&self) -> Option<&T> {
         self.request()?.downcast_ref()
     }
 
-    /// The request, to change it, if its type is `T`. The handler gets what it becomes.
+    /// Returns the request for modification, if its type is `T`. The handler receives the modified request.
     pub fn request_as_mut<T: Message + 'static>(&mut self) -> Option<&mut T> {
         self.request.as_mut().ok()?.as_mut()?.downcast_mut()
     }
 
-    /// Splits the call for its handler.
-    ///
-    /// # Errors
-    ///
-    /// The call's refusal, if it has one.
+    /// Returns the handler's arguments, or the error that prevents it from running.
     pub(crate) fn into_parts(self) -> Result<(Context, Option<AnyMessage>), Status> {
         Ok((self.context, self.request?))
     }
 }
 
-impl fmt::Debug for ServerCall {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ServerCall")
-            .field("name", &self.name)
-            .field("peer", &self.context.peer())
-            .finish_non_exhaustive()
-    }
-}
+debug_fields!(ServerCall, |it| {
+    name: it.name,
+    peer: it.context.peer(),
+});

@@ -21,17 +21,17 @@ use crate::server::limits::{Counted, Visit};
 use crate::util::{Mutex, debug_fields, guard};
 use crate::wire::{Account, END, Frame, Head, MethodName, Queue, RpcStatus};
 
-/// Where a handler sends the replies of a method that `returns (stream ...)`.
+/// The sender for the replies of a method that `returns (stream ...)`.
 ///
-/// The stream ends once the handler has returned and the sink is dropped. Sending exerts back-pressure. Over plain gRPC
-/// it waits once [`CAPACITY`](Self::CAPACITY) replies wait for HTTP/2 to take them. On a node stream, which all calls
-/// of a client share, it waits for room within the [stream's limit](crate::server::StreamLimits::replies).
+/// The stream ends once the handler has returned and the sink is dropped. The sink applies backpressure. Over plain
+/// gRPC, it buffers up to [`CAPACITY`](Self::CAPACITY) replies. On a node stream, all calls of a client share the
+/// [stream's reply queue](crate::server::StreamLimits::replies).
 pub struct ReplySink<T>(SinkTarget<T>);
 
 enum SinkTarget<T> {
     Response(ResponseSink, fn(T) -> AnyMessage),
-    /// A node stream. Dropping `more` reports that no replies follow; sending on it reports why none can. It is closed when the
-    /// call has ended.
+    /// A node stream. Dropping `done` ends the reply stream, and sending a status on it fails the call. Its receiver is
+    /// dropped when the call ends.
     Stream {
         queue: Arc<Queue>,
         framing: Framing,
@@ -40,7 +40,7 @@ enum SinkTarget<T> {
     },
 }
 
-/// The response to a plain gRPC call.
+/// The sender for the replies of a plain gRPC call.
 pub(crate) struct ResponseSink {
     replies: mpsc::Sender<Unsent>,
     unread: Arc<Account>,
@@ -54,7 +54,7 @@ impl<T: Message + 'static> From<ResponseSink> for ReplySink<T> {
 }
 
 impl<T> ReplySink<T> {
-    /// How many replies of a plain gRPC call wait until HTTP/2 takes them.
+    /// The number of replies that a plain gRPC call buffers before [`send`](Self::send) waits.
     pub const CAPACITY: usize = 16;
 
     /// Returns a sink on a node stream, and a future that ends when the sink is dropped or fails to send a reply.
@@ -78,11 +78,11 @@ impl<T> ReplySink<T> {
 }
 
 impl<T: Message> ReplySink<T> {
-    /// Waits until there is room for the reply, and enqueues it.
+    /// Waits for capacity, then enqueues the reply.
     ///
     /// # Errors
     ///
-    /// `Cancelled` if the caller no longer waits; the handler can return it with `?`.
+    /// `Cancelled` if the call was cancelled; the handler can return it with `?`.
     ///
     /// `OutOfRange` if the reply is larger than [`max_message_size`](crate::Server::max_message_size). The call ends
     /// with this error, whatever the handler returns.
@@ -103,7 +103,7 @@ impl<T: Message> ReplySink<T> {
                 if has_ended || context.is_cancelled() {
                     return Err(cancelled());
                 }
-                // A task that the handler spawned may send the reply. The call has to hear of a panic even then.
+                // This may run in a spawned task, so a panic while encoding must be reported to the call explicitly.
                 let mut frame = Frame::default();
                 guard(|| framing.reply(&reply, &mut frame))
                     .unwrap_or_else(|it| Err(panicked(framing.method, &it)))
@@ -143,23 +143,23 @@ impl ResponseSink {
 }
 
 fn cancelled() -> Status {
-    Status::cancelled("the caller no longer waits for replies")
+    Status::cancelled("the call was cancelled or has ended")
 }
 
-/// A reply or a status that HTTP/2 has not taken yet. Replies count as unread.
+/// A buffered reply or status. A reply reserves its size in the client's byte budget.
 type Unsent = (Result<AnyMessage, Status>, Option<Counted>);
 
-/// The replies of a handler, and the status that it ends with.
+/// The replies and final status of a server-streaming plain gRPC call.
 pub(crate) struct ReplyStream {
     replies: mpsc::Receiver<Unsent>,
     context: Context,
     limit: Option<TimeLimit>,
-    /// Counts the unread replies of the client while this stream exists.
+    /// Keeps the byte budget of the client's address alive.
     _visit: Visit,
 }
 
 impl ReplyStream {
-    /// Starts the handler that `handle` makes from a sink. `limit` bounds its time.
+    /// Spawns the handler that `handle` returns. `limit` is the handler timeout.
     pub(crate) fn start(
         context: Context,
         terms: &Terms,
@@ -175,10 +175,10 @@ impl ReplyStream {
         });
         let handler = terms.abandoned.counting(&context, handler);
         let handler = guarded(context.method(), handler);
-        // A task of its own keeps the handler independent of how fast its caller reads.
+        // A separate task lets the handler run even while the client is not reading.
         terms.handlers.spawn(async move {
             if let Err(status) = handler.await {
-                // Fails only if the caller no longer waits.
+                // Fails only if the call was cancelled.
                 let _ = sender.send((Err(status), None)).await;
             }
         });
@@ -215,18 +215,18 @@ impl Drop for ReplyStream {
     }
 }
 
-/// What all messages to the caller of one call share.
+/// Encoder for the replies and errors of one node stream call.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Framing {
     pub(crate) number: u64,
     pub(crate) method: &'static MethodDescriptor,
     pub(crate) max_message_size: MessageSize,
-    /// Whether the client understands the extensions of the protocol.
+    /// Whether the client supports the protocol extensions.
     pub(crate) extended: bool,
 }
 
 impl Framing {
-    /// Writes the message with a reply.
+    /// Encodes `reply` into `frame` and checks its size.
     #[inline]
     pub(crate) fn reply(self, reply: &impl Message, frame: &mut Frame) -> Result<(), Status> {
         self.head().write(reply, frame)?;
@@ -236,7 +236,7 @@ impl Framing {
         Ok(())
     }
 
-    /// The message that the call has failed. `None` if it is too large to send.
+    /// Encodes an error reply. Returns `None` if it is too large to send.
     pub(crate) fn failure(self, status: &Status) -> Option<Frame> {
         let shorter = shortened(status);
         let status = shorter.as_ref().unwrap_or(status);
@@ -246,26 +246,26 @@ impl Framing {
             ..self.last()
         };
         let frame = head.alone().or_else(|_| {
-            // The status has metadata that a message cannot carry. The code counts.
+            // The status metadata cannot be encoded. Send the code and message without it.
             let metadata = None;
             Head { metadata, ..head }.alone()
         });
         frame.ok()
     }
 
-    /// Sends the message that the call has failed.
+    /// Enqueues an error reply.
     #[cold]
     pub(crate) fn refuse(self, status: &Status, queue: &Queue) -> Result<(), Status> {
         let failure = self.failure(status);
         failure.map_or(Ok(()), |frame| reply(queue, &frame))
     }
 
-    /// The message that no more replies follow, if the client understands that. Other clients learn of failures only.
+    /// Encodes the end-of-stream marker. Returns `None` if the client does not support it.
     pub(crate) fn end(self) -> Option<Frame> {
         self.extended.then(|| self.last().alone().ok()).flatten()
     }
 
-    /// What the last message to the caller begins with.
+    /// Returns the header of the call's final message.
     fn last(self) -> Head<'static> {
         let ends = self.extended && self.method.streams_replies();
         Head {
@@ -283,7 +283,7 @@ impl Framing {
     }
 }
 
-/// The message that a request has failed.
+/// Encodes an error reply for a request that has no handler.
 pub(crate) fn failure(
     number: u64,
     method: MethodName<'_>,
@@ -298,21 +298,18 @@ pub(crate) fn failure(
     head.alone()
 }
 
-/// Sends the reply of a call that was admitted while there was room.
-///
-/// # Errors
-///
-/// If the client's unread replies leave no room for it.
+/// Enqueues a reply without waiting. Fails if the client's reply budget is exhausted.
 pub(crate) fn reply(queue: &Queue, frame: &Frame) -> Result<(), Status> {
-    match queue.push_reply(frame) {
-        true => Ok(()),
-        false => Err(no_room()),
+    if queue.push_reply(frame) {
+        Ok(())
+    } else {
+        Err(no_room())
     }
 }
 
-/// The status of a call for whose reply there is no room.
+/// Returns the error for a reply that exceeds the client's reply budget.
 pub(crate) fn no_room() -> Status {
     Status::resource_exhausted(
-        "the client's unread replies leave no room for this one; read them sooner, or make fewer calls at once",
+        "the client has too many unread replies; read them sooner, or make fewer calls at once",
     )
 }

@@ -20,13 +20,12 @@ use crate::observe::telemetry;
 use crate::rpc::{AnyMessage, MethodDescriptor};
 use crate::util::{self, Mutex, Panicked, guard};
 
-/// A handler whose caller waits for its outcome, for at most `limit`.
+/// A handler future with an optional timeout, which is spawned if it is dropped unfinished.
 ///
-/// If the caller gives up, this cancels the handler's context and lets the handler go on in the background. A handler
-/// that is dropped midway could leave its replica with half an update.
+/// Dropping it cancels the context, but not the handler, which could otherwise leave an update half done.
 pub(crate) struct Attended {
     context: Context,
-    /// `None` once it has ended.
+    /// `None` once the handler has finished.
     handler: Option<Handler>,
     limit: Option<TimeLimit>,
     tracked: TaskTrackerToken,
@@ -55,7 +54,7 @@ pub(crate) async fn guarded<T>(
     method: &MethodDescriptor,
     handler: impl Future<Output = Result<T, Status>>,
 ) -> Result<T, Status> {
-    // The replica's own locks guard the state that a panic leaves behind.
+    // Unwind safety is left to the replica's own locks.
     let outcome = util::guarded(handler).await;
     outcome.unwrap_or_else(|it| Err(panicked(method, &it)))
 }
@@ -76,7 +75,7 @@ impl Future for Attended {
         let Some(handler) = &mut self.handler else {
             panic!("a handler was polled after it ended");
         };
-        // The replica's own locks guard the state that a panic leaves behind.
+        // Unwind safety is left to the replica's own locks.
         let polled = guard(|| watched(method, || handler.poll_unpin(cx)));
         let polled = polled.unwrap_or_else(|it| Poll::Ready(Err(panicked(method, &it))));
         if polled.is_ready() {
@@ -96,7 +95,7 @@ impl Drop for Attended {
             return;
         };
         self.context.abandon();
-        // Outside a runtime the server has ended, and the handler cannot go on.
+        // Without a runtime, the server is gone and the handler cannot continue.
         if let Ok(runtime) = Handle::try_current() {
             let handler = guarded(self.context.method(), handler);
             self.tracked.task_tracker().spawn_on(handler, &runtime);
@@ -124,7 +123,7 @@ impl AbandonedHandlers {
         let handlers = self.0.lock();
         match address.and_then(|address| handlers.get(&address.ip())) {
             Some(&(MAX_ABANDONED_HANDLERS..)) => Err(Status::resource_exhausted(format!(
-                "{MAX_ABANDONED_HANDLERS} handlers still run for calls that clients at this address have given up; \
+                "{MAX_ABANDONED_HANDLERS} handlers are still running for cancelled calls from this address; \
                  let handlers end when their context is cancelled"
             ))),
             _ => Ok(()),

@@ -1,4 +1,4 @@
-//! What all calls to a server have in common.
+//! State shared by all calls to a server.
 
 use tokio_util::task::TaskTracker;
 
@@ -9,7 +9,7 @@ use crate::rpc::{InstanceId, MessageSize};
 use crate::server::limits::{Peers, StreamLimits};
 use crate::server::peer::Members;
 
-/// The terms on which a server handles calls, on both transports.
+/// A server's limits, identity and interceptors, shared by both transports.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Terms {
     pub(crate) peers: Peers,
@@ -17,7 +17,7 @@ pub(crate) struct Terms {
     /// Tracks running handlers, including those whose caller has left, so that shutdown can wait for them.
     pub(crate) handlers: TaskTracker,
     pub(crate) limits: StreamLimits,
-    /// The size that requests and replies may have.
+    /// Max size of a request or reply.
     pub(crate) max_message_size: MessageSize,
     pub(crate) instance: InstanceId,
     pub(crate) members: Members,

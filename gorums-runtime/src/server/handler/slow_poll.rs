@@ -1,4 +1,4 @@
-//! Names handlers that block their thread.
+//! Detects and logs handlers that block their thread.
 
 use std::ptr;
 use std::time::{Duration, Instant};
@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use crate::observe::telemetry;
 use crate::rpc::MethodDescriptor;
 
-/// For how long a handler may run until it waits, or returns. Meanwhile, other tasks of its thread may stand still.
+/// A poll that takes this long is logged, because it starves the other tasks on its thread.
 const LONG: Duration = Duration::from_millis(100);
 
-/// Polls a handler of `method` with `poll`, and reports it if that takes long.
+/// Runs `poll`, and logs `method` if the poll is slow.
 pub(crate) fn watched<T>(method: &MethodDescriptor, poll: impl FnOnce() -> T) -> T {
     let start = Instant::now();
     let polled = poll();
@@ -23,10 +23,10 @@ fn report(method: &MethodDescriptor, time: Duration) {
     }
 }
 
-/// Watches handlers that are polled one after the other.
+/// Detector of slow polls among handlers that one task polls in sequence.
 ///
-/// To read the clock for each would be felt: many take less than a microsecond. It is read before the first and after the last
-/// of them, and for each only once it was not clear which one has blocked.
+/// Many handlers take under a microsecond, so timing each poll is too expensive. The detector times whole batches, and
+/// switches to single polls after a slow batch that involved several methods.
 #[derive(Debug, Default)]
 pub(crate) struct Watch {
     since: Option<Instant>,
@@ -34,7 +34,7 @@ pub(crate) struct Watch {
     measures_each: bool,
 }
 
-/// The methods whose handlers were polled.
+/// The methods polled in the current batch.
 #[derive(Clone, Copy, Debug, Default)]
 enum Polled {
     #[default]
@@ -44,14 +44,14 @@ enum Polled {
 }
 
 impl Watch {
-    /// Begins to measure.
+    /// Starts timing a batch.
     #[inline]
     pub(crate) fn start(&mut self) {
         self.since = Some(Instant::now());
         self.polled = Polled::None;
     }
 
-    /// Notes that a handler of `method` was polled.
+    /// Records that a handler of `method` was polled.
     #[inline]
     pub(crate) fn note(&mut self, method: &'static MethodDescriptor) {
         self.polled = match self.polled {
@@ -65,7 +65,7 @@ impl Watch {
         }
     }
 
-    /// Reports the handler that has blocked, if one has.
+    /// Ends the batch, and logs its method if the batch was slow.
     #[inline]
     pub(crate) fn stop(&mut self) {
         let time = self.since.take().map_or(Duration::ZERO, |it| it.elapsed());

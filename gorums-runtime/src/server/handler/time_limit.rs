@@ -1,4 +1,4 @@
-//! How long handlers may take.
+//! The handler timeout.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -8,16 +8,16 @@ use tonic::Status;
 
 use crate::rpc::{Alarm, Deadline};
 
-/// The time that a handler has to answer its caller. The handler itself always runs to its end.
+/// A timeout that fails a call, but lets its handler run to completion.
 #[derive(Debug)]
 pub(crate) struct TimeLimit {
     time: Duration,
-    /// `None` once the time is up.
+    /// `None` once the timeout has expired.
     alarm: Option<Alarm>,
 }
 
 impl TimeLimit {
-    /// The time begins now.
+    /// Starts the timeout.
     pub(crate) fn new(time: Duration) -> Self {
         Self {
             time,
@@ -25,12 +25,12 @@ impl TimeLimit {
         }
     }
 
-    /// Whether the time is up, and the caller has its answer.
+    /// Returns whether the timeout has expired and been reported.
     pub(crate) fn is_over(&self) -> bool {
         self.alarm.is_none()
     }
 
-    /// Ready once, when the time is up: with what the caller is told.
+    /// Returns the status for the caller when the timeout expires. Stays pending afterwards.
     pub(crate) fn poll_over(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
         let Some(alarm) = &mut self.alarm else {
             return Poll::Pending;
@@ -38,7 +38,7 @@ impl TimeLimit {
         ready!(Pin::new(alarm).poll(cx));
         self.alarm = None;
         Poll::Ready(Status::deadline_exceeded(format!(
-            "the handler takes longer than {:?}, the replica's limit",
+            "the handler exceeded the replica's timeout of {:?}",
             self.time
         )))
     }

@@ -11,7 +11,7 @@ use crate::client::nested::Serving;
 use crate::observe::metrics::Began;
 
 pin_project! {
-    /// A handler whose time is measured, unless nothing measures it.
+    /// A handler future that records its duration and status code, if metrics are enabled.
     pub(crate) struct Timed<F> {
         #[pin]
         handler: Serving<F>,
@@ -23,7 +23,7 @@ pin_project! {
             let this = this.project();
             let (began, code) = match *this.state {
                 State::Waits(began) => (began, Code::Cancelled),
-                // Its poll did not return.
+                // The handler panicked.
                 State::Runs(began) => (began, Code::Internal),
                 State::Ended => return,
             };
@@ -34,7 +34,7 @@ pin_project! {
     }
 }
 
-/// What a handler does, and when it began, if it is measured.
+/// The state of a handler, with its start time if metrics are enabled.
 #[derive(Clone, Copy)]
 enum State {
     Waits(Option<Began>),
@@ -42,13 +42,11 @@ enum State {
     Ended,
 }
 
-/// The code of a call whose handler returns this.
 fn code<T>(outcome: &Result<T, Status>) -> Code {
     outcome.as_ref().err().map_or(Code::Ok, Status::code)
 }
 
 impl<F> Timed<F> {
-    /// Measures a handler that begins.
     #[inline]
     pub(super) fn new(handler: Serving<F>) -> Self {
         let began = handler.timer().and_then(|timer| timer.began());
@@ -71,7 +69,7 @@ impl<T, F: Future<Output = Result<T, Status>>> Future for Timed<F> {
         *this.state = State::Runs(began);
         let polled = this.handler.as_mut().poll(cx);
         *this.state = match &polled {
-            // Only handlers that end at once may be untimed.
+            // Only handlers that finish in their first poll may skip timing.
             Poll::Pending => State::Waits(began.map(|began| match began {
                 Began::Untimed => Began::At(Instant::now()),
                 timed => timed,
@@ -94,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_code_of_a_call_is_that_of_what_its_handler_returns() {
+    fn code_matches_handler_result() {
         assert_eq!(code::<u8>(&Ok(1)), Code::Ok);
         assert_eq!(code::<u8>(&Err(Status::aborted(""))), Code::Aborted);
     }

@@ -1,4 +1,4 @@
-//! Counts the streams, waiting requests and unread replies of each peer.
+//! Tracks the resources used by each client IP address.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
@@ -10,55 +10,51 @@ use super::StreamLimits;
 use crate::util::Mutex;
 use crate::wire::Account;
 
-/// The peers that have open streams or unread replies.
+/// The resource usage of all active IP addresses. Clones share the table.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Peers(Arc<Mutex<HashMap<IpAddr, PeerEntry>>>);
 
 #[derive(Debug)]
 struct PeerEntry {
-    /// Whose its open streams are.
+    /// The client of each open stream.
     streams: Vec<Client>,
-    /// How many visits there are, including those of streams.
+    /// The number of live [`QuotaGuard`]s. The entry is removed when it reaches zero.
     visits: usize,
     unread: Arc<Account>,
     backlog: Arc<Account>,
 }
 
-/// A stream or a call of a peer. Dropping it ends it.
+/// A guard that keeps an address's entry alive for the duration of a stream or call.
 #[derive(Debug)]
 pub(crate) struct Visit {
     peers: Peers,
     peer: Option<IpAddr>,
     /// Whose stream it is. `None` if it is a call.
     client: Option<Client>,
-    /// Counts the peer's unread replies.
+    /// The address's budget for unread replies.
     pub(crate) unread: Arc<Account>,
-    /// Counts the requests of the peer that wait for their turn.
+    /// The address's budget for queued requests.
     pub(crate) backlog: Arc<Account>,
 }
 
-/// Bytes that count in an account of a peer until this is dropped.
+/// Bytes charged to a budget until this value is dropped.
 #[derive(Debug)]
 pub(crate) struct Counted {
     account: Arc<Account>,
     bytes: usize,
 }
 
-/// A client at an address.
+/// Distinguishes the clients that share an IP address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Client {
     Named(u128),
-    /// One that gives no name, such as those in Go, is known by the port of its connection.
+    /// A client without a `gorums-client` header, identified by its source port.
     At(u16),
 }
 
 impl Peers {
-    /// Admits one more stream of the client at `address`, with its name if it gives one. Clients without an address are not
-    /// told apart and not limited.
-    ///
-    /// # Errors
-    ///
-    /// If the client or its address has as many streams as it may have.
+    /// Admits a stream, or fails if the client or its address is at its stream limit. Clients without an IP address are
+    /// not limited.
     pub(crate) fn admit(
         &self,
         address: Option<SocketAddr>,
@@ -77,7 +73,7 @@ impl Peers {
         Ok(visit)
     }
 
-    /// Registers a call of the peer at `address`. Without one, it has accounts of its own.
+    /// Returns the budgets of `address`. A client without an IP address gets new, unshared budgets.
     pub(crate) fn visit(&self, address: Option<SocketAddr>, limits: &StreamLimits) -> Visit {
         let new = || PeerEntry {
             streams: Vec::new(),
@@ -110,7 +106,7 @@ impl Peers {
         }
     }
 
-    /// How many bytes the peers have not read.
+    /// Returns the total size of all unread replies.
     #[cfg(feature = "metrics")]
     pub(crate) fn unread(&self) -> usize {
         self.0.lock().values().map(|peer| peer.unread.bytes()).sum()
@@ -118,7 +114,7 @@ impl Peers {
 }
 
 impl PeerEntry {
-    /// Checks that the client may have one more stream.
+    /// Checks that `client` may open another stream.
     fn check(&self, client: Client, address: IpAddr, limits: &StreamLimits) -> Result<(), Status> {
         let of_client = self.streams.iter().filter(|it| **it == client).count();
         let (whose, most, option) = if of_client >= limits.streams_per_peer {
@@ -131,7 +127,7 @@ impl PeerEntry {
             return Ok(());
         };
         Err(Status::resource_exhausted(format!(
-            "{whose} {most} streams open, the most that are allowed; close some, or raise StreamLimits::{option} at the server"
+            "{whose} {most} streams open, which is the limit; close some, or raise StreamLimits::{option} at the server"
         )))
     }
 }
@@ -145,12 +141,11 @@ impl Counted {
         }
     }
 
-    /// How many they are.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Changes how many they are.
+    /// Resizes the reservation, even if that exceeds the budget.
     pub(crate) fn set(&mut self, bytes: usize) {
         let before = std::mem::replace(&mut self.bytes, bytes);
         match bytes.checked_sub(before) {
@@ -164,13 +159,13 @@ impl Counted {
         bytes <= self.bytes || self.account.has_room(bytes - self.bytes, false)
     }
 
-    /// Whether the account has no room for more.
+    /// Returns whether the budget is exhausted.
     pub(crate) fn is_full(&self) -> bool {
         self.account.is_full()
     }
 }
 
-/// None, in an account of their own.
+/// An empty reservation in an unlimited budget.
 impl Default for Counted {
     fn default() -> Self {
         Self::new(&Arc::new(Account::new(usize::MAX, 1)), 0)
@@ -213,7 +208,7 @@ mod tests {
     const ADDRESS: SocketAddr = SocketAddr::new(IP, 1000);
 
     #[test]
-    fn a_client_has_as_many_streams_as_it_may_and_more_when_one_has_ended() {
+    fn streams_are_limited_per_client() {
         let limits = StreamLimits::new().streams_per_peer(2);
         let peers = Peers::default();
         for client in [None, Some(7)] {
@@ -238,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_gives_itself_many_names_has_no_more_streams_than_its_address_may() {
+    fn streams_are_limited_per_address_across_client_names() {
         let limits = StreamLimits::new().streams_per_address(10);
         let peers = Peers::default();
         let admit = |name| peers.admit(Some(ADDRESS), Some(name), &limits);

@@ -1,4 +1,4 @@
-//! How long the clients of refused streams wait for the refusal.
+//! Delays rejections to slow down clients that reopen streams in a tight loop.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,32 +7,31 @@ use tokio::time::Instant;
 
 use crate::util::Mutex;
 
-/// How long a client that does not pause waits at first. Then it waits twice as long each time.
+/// The first delay. It doubles with each further rejection.
 const SHORTEST: Duration = Duration::from_millis(20);
 
 const LONGEST: Duration = Duration::from_secs(2);
 
-/// The streams of one connection that were refused. Some clients open the next one at once, again and again: those in Go, for
-/// example, whose id a newer process has.
+/// The rejection back-off of one connection. Some clients retry without back-off, such as a Go client whose id was
+/// taken by a newer process.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RefusedStreams(Arc<Mutex<Option<Refusal>>>);
 
 #[derive(Clone, Copy, Debug)]
 struct Refusal {
-    /// How long the client was kept waiting.
     delay: Duration,
-    /// When it is told.
+    /// When the rejection is sent.
     told: Instant,
 }
 
 impl RefusedStreams {
-    /// Notes that a stream is refused now, and returns when to tell the client: later each time, until it has paused for as
-    /// long as it waited last.
+    /// Records a rejection and returns when to send it. The delay grows until the client pauses for as long as the
+    /// previous delay.
     pub(crate) fn note(&self) -> Instant {
         let now = Instant::now();
         let mut last = self.0.lock();
         let delay = match *last {
-            // It was opened beside the one before.
+            // Concurrent streams share one delay.
             Some(last) if now < last.told => return last.told,
             Some(last) if now - last.told < last.delay.max(SHORTEST) => {
                 (2 * last.delay).clamp(SHORTEST, LONGEST)
@@ -51,7 +50,7 @@ mod tests {
 
     use super::*;
 
-    /// How long the client waits for this many refusals, between which it makes a `pause`.
+    /// Returns the delay of each rejection for a client that waits for `pause` between attempts.
     async fn waits(refusals: usize, pause: Duration) -> Vec<Duration> {
         let connection = RefusedStreams::default();
         let mut waits = Vec::new();
@@ -65,7 +64,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_does_not_pause_waits_for_longer_and_longer() {
+    async fn delay_grows_for_client_without_backoff() {
         let waits = waits(20, Duration::ZERO).await;
         assert_eq!(waits[0], Duration::ZERO);
         assert!(waits.is_sorted());
@@ -76,13 +75,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_pauses_does_not_wait() {
+    async fn client_with_backoff_is_not_delayed() {
         let waits = waits(20, SHORTEST).await;
         assert_eq!(waits, [Duration::ZERO; 20]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn streams_that_are_refused_together_do_not_wait_for_each_other() {
+    async fn concurrent_rejections_share_one_delay() {
         let connection = RefusedStreams::default();
         connection.note();
         let together = [0; 10].map(|_| connection.note());

@@ -1,4 +1,4 @@
-//! Who of a server's clients is a member of its system.
+//! Authenticates clients as members of the server's system.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::observe::telemetry;
 use crate::rpc::NodeAddress;
 use crate::rpc::{Introduction, NodeId, claimed_id};
 
-/// The members of the system that a server belongs to. A server of its own has none. Clones share the members.
+/// The members of the server's system. Empty for a standalone server. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Members(Option<Arc<SystemMembers>>);
 
@@ -30,31 +30,30 @@ struct SystemMembers {
     /// The members as nodes, this process included.
     membership: Membership,
     claims: Claims,
-    /// How the certificates of members prove their ids. Without TLS, what a client claims is believed.
+    /// The rule that maps certificates to ids. Without TLS, claimed ids are trusted.
     #[cfg(feature = "_tls-any")]
     proof: Option<Proof>,
 }
 
-/// The member that a request or a stream comes from, among the request's extensions.
+/// Request extension with the id of the calling member.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Member(pub(crate) NodeId);
 
-/// The id of a process that is no member, but says what its id is, among the request's extensions. If members have to
-/// prove their ids, it has proved this one.
+/// Request extension with the id of a caller that is not a member. With TLS, the id has been authenticated.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stranger(pub(crate) NodeId);
 
-/// Who a request or a stream comes from.
+/// The kind of caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Identity {
     Member(NodeId),
-    /// It says this id, which is no member's. It may become one.
+    /// The caller claims an id that is not, or not yet, a member's.
     Stranger(NodeId),
     Client,
 }
 
 impl Members {
-    /// The members of a system, of whom the server itself is one.
+    /// Creates the members of a system that includes this server.
     pub(crate) fn of_system(
         introduction: Introduction,
         membership: Membership,
@@ -69,7 +68,7 @@ impl Members {
         })))
     }
 
-    /// Ends the streams that a node opened before it was added or removed. It opens the next ones as what it is now.
+    /// Closes the streams that node `id` opened before it was added or removed, so that it reconnects in its new role.
     pub(crate) fn review(&self, id: NodeId) {
         if let Some(system) = &self.0 {
             let is_member = || system.membership.now().contains(id);
@@ -77,8 +76,7 @@ impl Members {
         }
     }
 
-    /// Finds out who sends a request with these headers. Notes the client, if it has an id, and the members among the
-    /// request's extensions.
+    /// Identifies the caller from `headers`. Adds its id, if any, and the membership to `extensions`.
     ///
     /// # Errors
     ///
@@ -112,10 +110,10 @@ impl Members {
         Ok(Identity::Member(claimed))
     }
 
-    /// Registers a stream of somebody who says an id, which the server may end through `end`.
+    /// Registers a stream under its client's id, if it has one. The registry closes the stream by cancelling `end`.
     ///
-    /// A member's stream ends the one of an older process that claims the same id. A stranger's stream ends when it
-    /// becomes a member, so that its next one is the member's.
+    /// A member's stream replaces the stream of an older process with the same id. A non-member's stream is closed when
+    /// the node becomes a member.
     ///
     /// # Errors
     ///
@@ -132,7 +130,7 @@ impl Members {
         let (id, claim) = match identity {
             Identity::Member(member) => {
                 let claim = system.claims.enter(member, process, end)?;
-                // It has started, or can be reached again.
+                // The member is evidently up, so skip the back-off for our own stream to it.
                 if let Ok(node) = system.membership.now().node(member) {
                     node.stream().hurry();
                 }
@@ -141,12 +139,12 @@ impl Members {
             Identity::Stranger(stranger) => (stranger, system.claims.enter_stranger(stranger, end)),
             Identity::Client => return Ok(None),
         };
-        // It may have been added or removed since it was identified.
+        // The membership may have changed since `identify`.
         self.review(id);
         Ok(Some(claim))
     }
 
-    /// Adds the headers by which the server introduces itself in its responses.
+    /// Adds the server's id and cluster name to response headers.
     pub(crate) fn introduce(&self, headers: &mut HeaderMap) {
         if let Some(system) = &self.0 {
             system.introduction.add_to(headers);
@@ -155,7 +153,7 @@ impl Members {
 }
 
 impl SystemMembers {
-    /// Whether a client that is no member is believed to be `claimed`.
+    /// Returns whether to accept the id that a non-member claims.
     fn believes(&self, claimed: NodeId, extensions: &Extensions) -> bool {
         #[cfg(feature = "_tls-any")]
         if let Some(proof) = &self.proof {
@@ -171,8 +169,8 @@ impl SystemMembers {
 
 #[cfg(feature = "_tls-any")]
 impl SystemMembers {
-    /// Checks that the certificate of a request with these extensions proves that the client is `member`, if members have to
-    /// prove their ids. The process itself needs no proof.
+    /// Checks that the client's certificate proves the id of `member`, if the system uses TLS. In-process connections
+    /// are exempt.
     fn verify(&self, member: &NodeAddress, extensions: &Extensions) -> Result<(), Status> {
         let Some(proof) = &self.proof else {
             return Ok(());

@@ -15,11 +15,11 @@ use crate::rpc::{Address, NodeAddress, NodeId, Transport};
 use crate::util::{Mutex, RuntimeWatch, Tasks};
 use crate::wire::StreamMessage;
 
-/// The clients of a server that accept calls from it, as nodes.
+/// The connected clients that a server can call, as nodes.
 ///
-/// A client accepts calls if its manager [serves](ManagerBuilder::serve) something. The calls travel on the node stream
-/// that the client has opened, so that the client needs no address of its own, and may be behind a firewall. A multicast
-/// to all clients is a broadcast to subscribers:
+/// A client accepts calls if its manager [serves](ManagerBuilder::serve) a service. The calls use the node stream that
+/// the client opened, so the client does not need to listen and may be behind a firewall. For example, a multicast to
+/// all clients notifies subscribers:
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -32,17 +32,17 @@ use crate::wire::StreamMessage;
 /// let server = Server::new(RegisterReplicaServer::new(replica)).clients(clients.clone());
 /// let running = server.bind("127.0.0.1:4000").await?.start();
 ///
-/// // Whoever is connected at the time of each call.
+/// // Each call goes to the clients that are connected at that time.
 /// let subscribers = RegisterConfiguration::new(clients.membership());
 /// # Ok(())
 /// # }
 /// ```
 ///
-/// Each connection of a client is a node with an id of its own, from 2²⁰ on and above those of a system's members. No
-/// later one gets it. A slow client is limited like any slow node, by [`ManagerBuilder::queue_limit`]: calls fail on it, and
-/// others do not wait for it.
+/// Each client connection becomes a node with a new id, which is never reused. Ids start at 2²⁰, or above the ids of a
+/// system's members. [`ManagerBuilder::queue_limit`] applies as for any node: calls to a slow client fail, and do not
+/// delay other clients.
 ///
-/// A cheap handle: clones are the same clients.
+/// Cloning is cheap, and clones share the same set of clients.
 #[derive(Clone)]
 pub struct Clients(Arc<ClientPool>);
 
@@ -55,23 +55,23 @@ struct ClientPool {
 }
 
 struct State {
-    /// In the order in which they connected.
+    /// Oldest first.
     clients: Vec<Connected>,
     /// The id of the next client.
     next: u32,
 }
 
 struct Connected {
-    /// The name that the client gives itself, if it gives one.
+    /// The value of the client's `gorums-client` header, if any.
     name: Option<u128>,
     node: Node,
 }
 
 impl Clients {
-    /// The id of the first client. Those of members are usually lower. This is the rule of Gorums (2026).
+    /// The id of the first client, as in Gorums after v0.11.0. Member ids are usually lower.
     pub const FIRST_ID: NodeId = NodeId::new(1 << 20);
 
-    /// Creates the clients of a server, without any yet.
+    /// Creates an empty set of clients.
     ///
     /// # Panics
     ///
@@ -80,8 +80,8 @@ impl Clients {
         Self::with_options(|options| options)
     }
 
-    /// Like [`new`](Self::new), but with options of the calls to the clients, such as
-    /// [`queue_limit`](ManagerBuilder::queue_limit). Those of connections, and nodes, have no effect.
+    /// Like [`new`](Self::new), with options for calls to the clients, such as
+    /// [`queue_limit`](ManagerBuilder::queue_limit). Connection options and added nodes are ignored.
     ///
     /// # Panics
     ///
@@ -90,7 +90,7 @@ impl Clients {
         Self::with_ids_from(Self::FIRST_ID, configure)
     }
 
-    /// The clients of a system with these `members`, whose ids no client gets.
+    /// Creates a set whose ids do not collide with those of `members`.
     pub(crate) fn of_system(
         members: impl Iterator<Item = NodeId>,
         options: ManagerBuilder,
@@ -126,29 +126,27 @@ impl Clients {
         }))
     }
 
-    /// The configuration of the clients that are connected now. It does not change: calls on a client that has
-    /// disconnected fail with `Unavailable`.
+    /// Returns a snapshot of the connected clients. Calls to a client that disconnects later fail with `Unavailable`.
     ///
-    /// It has no nodes if there are none.
+    /// The configuration is empty if no client is connected.
     pub fn configuration(&self) -> Configuration {
         let state = self.0.state.lock();
         let nodes = state.clients.iter().map(|client| client.node.clone());
         Configuration::of_manager(nodes.collect(), self.0.tasks.clone())
     }
 
-    /// The clients that are connected at the time of each call, for services that follow them; see [`Membership`].
+    /// Returns a [`Membership`] that resolves to the connected clients at the time of each call.
     pub fn membership(&self) -> Membership {
         let clients = self.clone();
         Membership::following(move || clients.configuration())
     }
 
-    /// Which clients are connected, as a set and as events; see [`Connectivity`].
+    /// Returns the [`Connectivity`], which reports clients as they connect and disconnect.
     pub fn connectivity(&self) -> Connectivity {
         Connectivity::new(&self.0.shared.connections, self.0.tasks.closed().clone())
     }
 
-    /// Adds the client at `address`, whose stream is the `carrier`, in the place that its older stream has by the same `name`.
-    /// `None` if there are no more ids.
+    /// Adds a client, replacing any older entry with the same `name`. Returns `None` if the ids are exhausted.
     pub(crate) fn admit(
         &self,
         name: Option<u128>,
@@ -223,16 +221,15 @@ impl fmt::Debug for Clients {
     }
 }
 
-/// A client while it is connected. Dropping it fails the calls on the client, and removes it.
+/// Guard for a connected client. Dropping it removes the client and fails the calls to it.
 #[derive(Debug)]
 pub(crate) struct ConnectedClient {
     clients: Clients,
-    /// The client as a node.
     pub(crate) node: Node,
 }
 
 impl ConnectedClient {
-    /// Delivers a reply of the client to its call.
+    /// Delivers the client's reply to the server's pending call.
     pub(crate) fn deliver(&self, reply: StreamMessage<'_>) {
         self.node.stream().deliver(reply);
     }

@@ -1,4 +1,4 @@
-//! The streams of a system's members, one for each, and of those who may become members.
+//! Tracks which stream holds each node id, and resolves conflicts between processes.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -14,13 +14,13 @@ use crate::observe::telemetry;
 use crate::rpc::NodeId;
 use crate::util::Mutex;
 
-/// How often it is reported that two processes claim to be one member.
+/// Min time between two log events about the same duplicate id.
 const INTERVAL: Duration = Duration::from_secs(60);
 
-/// How many processes are remembered whose place a newer one has taken.
+/// Max number of superseded processes remembered per id.
 const MOST_DISPLACED: usize = 16;
 
-/// Who has streams open. Clones share them.
+/// The open streams of clients that claim a node id. Clones share the registry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Claims(Arc<Mutex<State>>);
 
@@ -28,33 +28,33 @@ pub(super) struct Claims(Arc<Mutex<State>>);
 struct State {
     /// The newest stream of each member.
     streams: HashMap<NodeId, Stream>,
-    /// The streams of those who say an id that is no member's.
+    /// The streams whose claimed id is not a member's.
     strangers: Vec<(NodeId, End)>,
-    /// When it was reported last that two processes claim to be this member.
+    /// When a duplicate of each id was last logged.
     reported: HashMap<NodeId, Instant>,
 }
 
 #[derive(Clone, Debug)]
 struct Stream {
     process: Process,
-    /// The older processes whose place it has taken. They would take it back, again and again.
+    /// Older processes with this id. They are rejected, or two processes would keep evicting each other.
     displaced: Vec<Process>,
     end: End,
 }
 
-/// Ends one stream, and keeps why.
+/// Handle that closes a stream and records the reason.
 #[derive(Clone, Debug)]
 struct End(Arc<(CancellationToken, OnceLock<Status>)>);
 
 /// The process that opens a stream.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Process {
-    /// The name that it gives itself, if it gives one.
+    /// The value of its `gorums-client` header, if any.
     pub(crate) name: Option<u128>,
     pub(crate) address: Option<SocketAddr>,
 }
 
-/// A stream's claim to be that of a node. Dropping it gives the claim up.
+/// A stream's entry in the registry, removed on drop.
 #[derive(Debug)]
 pub(crate) struct Claim {
     claims: Claims,
@@ -65,12 +65,12 @@ pub(crate) struct Claim {
 }
 
 impl Claims {
-    /// Registers a stream of `member`, which a newer one of another process will end through `end`. Ends the stream of an
-    /// older process. Streams of one process that names itself follow their own order; of another one, the newest stays.
+    /// Registers a stream of `member` and closes its previous one. The exception is a previous stream of the same named
+    /// process, which `NamedClients` handles. The registry closes the new stream by cancelling `end`.
     ///
     /// # Errors
     ///
-    /// If a newer process has taken this one's place, and still has its stream.
+    /// If a newer process with this id has an open stream.
     pub(super) fn enter(
         &self,
         member: NodeId,
@@ -99,12 +99,13 @@ impl Claims {
         }
         drop(state);
         if let Some(rival) = rival {
-            let (newer, older) = match is_older {
-                true => (rival.process, process),
-                false => (process, rival.process),
+            let (newer, older) = if is_older {
+                (rival.process, process)
+            } else {
+                (process, rival.process)
             };
             let why = format!(
-                "two processes say that they are node {member}: the newer one {} has the id, the older one {} does not; \
+                "two processes claim to be node {member}: the newer one {} has the id, the older one {} does not; \
                  stop one of them, or give it another id",
                 newer.place(),
                 older.place()
@@ -120,14 +121,14 @@ impl Claims {
             && (process.name.is_none() || !current.process.is(process))
         {
             current.end.because(Status::aborted(format!(
-                "another process {} has opened a stream as node {member}, which takes this one's place",
+                "another process {} has opened a stream as node {member}, which replaces this stream",
                 process.place()
             )));
         }
         Ok(self.claim(member, true, end))
     }
 
-    /// Registers a stream of somebody who says an id that is no member's.
+    /// Registers a stream whose claimed id is not a member's.
     pub(super) fn enter_stranger(&self, node: NodeId, end: &CancellationToken) -> Claim {
         let end = End::new(end);
         self.0.lock().strangers.push((node, end.clone()));
@@ -143,9 +144,9 @@ impl Claims {
         }
     }
 
-    /// Ends the streams that `node` has opened as a stranger, if it is a member now, and otherwise the one of the member.
+    /// Closes the streams of `node` that were opened in a role (member or non-member) that it no longer has.
     ///
-    /// Asks with the lock which it is, so that the last review sees the last change.
+    /// Calls `is_member` under the lock, so that the last of several concurrent calls sees the latest membership.
     pub(super) fn review(&self, node: NodeId, is_member: impl FnOnce() -> bool) {
         let mut state = self.0.lock();
         if is_member() {
@@ -166,7 +167,7 @@ impl Claims {
 }
 
 impl State {
-    /// Whether to report now that two processes claim to be `member`.
+    /// Returns whether to log a duplicate of this id now.
     fn is_due(&mut self, member: NodeId) -> bool {
         let last = self.reported.get(&member);
         let is_due = last.is_none_or(|last| last.elapsed() >= INTERVAL);
@@ -182,21 +183,21 @@ impl End {
         Self(Arc::new((end.clone(), OnceLock::new())))
     }
 
-    /// Ends the stream for the reason in `status`.
+    /// Closes the stream with `status`.
     fn because(&self, status: Status) {
         let (end, why) = &*self.0;
         let _ = why.set(status);
         end.cancel();
     }
 
-    /// Whether both are of the same stream.
+    /// Returns whether both handles refer to the same stream.
     fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 }
 
 impl Process {
-    /// Whether both are the same. One without a name is known by its connection.
+    /// Compares processes by name, or by connection if neither has a name.
     fn is(self, other: Self) -> bool {
         match (self.name, other.name) {
             (None, None) => self.address.is_some() && self.address == other.address,
@@ -204,7 +205,7 @@ impl Process {
         }
     }
 
-    /// Where it is.
+    /// Describes the process's address for error messages.
     fn place(self) -> String {
         match self.address {
             Some(address) => format!("at {address}"),
@@ -214,12 +215,12 @@ impl Process {
 }
 
 impl Claim {
-    /// Whether the stream is that of a member.
+    /// Returns whether the stream was opened by a member.
     pub(crate) fn is_member(&self) -> bool {
         self.is_member
     }
 
-    /// Returns why the server has ended the stream. `None` if it has not.
+    /// Returns the reason if the registry has closed the stream.
     pub(crate) fn end(&self) -> Option<Status> {
         self.end.0.1.get().cloned()
     }
@@ -257,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_stream_of_another_process_ends_the_older_one_and_one_of_the_same_process_does_not() {
+    fn new_stream_closes_old_one_only_if_from_another_process() {
         let claims = Claims::default();
         let ends = [0; 4].map(|_| CancellationToken::new());
         let ended = || ends.each_ref().map(CancellationToken::is_cancelled);
@@ -280,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_process_does_not_come_back_before_the_newer_one_has_gone() {
+    fn superseded_process_is_rejected_until_newer_one_disconnects() {
         let claims = Claims::default();
         let end = CancellationToken::new();
         let _old = enter(&claims, 1, Some(1), &CancellationToken::new()).expect("the first");
@@ -302,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn processes_without_names_are_known_by_their_connections() {
+    fn unnamed_processes_are_identified_by_connection() {
         let claims = Claims::default();
         let ends = [0; 5].map(|_| CancellationToken::new());
         let at = |port: u16, end| {
@@ -326,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn processes_without_names_and_addresses_are_different_ones() {
+    fn unnamed_processes_without_address_are_distinct() {
         let claims = Claims::default();
         let ends = [0; 2].map(|_| CancellationToken::new());
         let _old = enter(&claims, 1, None, &ends[0]).expect("the first");
@@ -335,7 +336,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn two_processes_with_one_id_are_reported_once_a_minute() {
+    async fn duplicate_id_is_logged_once_a_minute() {
         let mut state = State::default();
         let (member, other) = (NodeId::new(1), NodeId::new(2));
         let due = [member, member, other].map(|member| state.is_due(member));
@@ -345,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn the_stream_of_a_member_that_is_removed_ends() {
+    fn removing_a_member_closes_its_stream() {
         let claims = Claims::default();
         let end = CancellationToken::new();
         let claim = enter(&claims, 1, None, &end).expect("the first");
@@ -358,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn the_streams_of_a_stranger_end_when_it_becomes_a_member() {
+    fn adding_a_member_closes_its_non_member_streams() {
         let claims = Claims::default();
         let ends = [0; 3].map(|_| CancellationToken::new());
         let (node, other) = (NodeId::new(1), NodeId::new(2));

@@ -26,11 +26,11 @@ use crate::client::node::Node;
 use crate::net::tls::{PeerCertificate, PeerCertificates};
 use crate::rpc::NodeId;
 
-/// The client that a stream comes from, as a node that can be called, among the request's extensions.
+/// Request extension with the node for calling the client back.
 #[derive(Clone, Debug)]
 pub(crate) struct Caller(pub(crate) Node);
 
-/// What the request of a call, or of its stream, says about the client.
+/// A client's headers, address and identity, taken from the HTTP request of a call or node stream.
 #[derive(Debug)]
 pub(crate) struct Peer {
     pub(super) metadata: MetadataMap,
@@ -38,13 +38,13 @@ pub(crate) struct Peer {
     /// The client's id, if it is a member of the server's system.
     pub(super) member: Option<NodeId>,
     pub(crate) address: Option<SocketAddr>,
-    /// What the client presented, once it was asked for.
+    /// The client's certificate chain, parsed on first use.
     #[cfg(feature = "_tls-any")]
     certificates: OnceLock<Arc<[PeerCertificate]>>,
 }
 
 impl Peer {
-    /// Splits `request` into its client and its message.
+    /// Splits `request` into the client's details and the message.
     pub(crate) fn of<T>(request: Request<T>) -> (Self, T) {
         let address = address(request.extensions());
         let (metadata, extensions, message) = request.into_parts();
@@ -60,19 +60,19 @@ impl Peer {
         (peer, message)
     }
 
-    /// Whether the client is a member of the server's system.
+    /// Returns whether the client is a member of the server's system.
     pub(crate) fn is_member(&self) -> bool {
         self.member.is_some()
     }
 
-    /// The certificates that the client presented, its own first. None if it presented none, or some that are malformed.
+    /// Returns the client's certificate chain, leaf first. It is empty if absent or malformed.
     #[cfg(feature = "_tls-any")]
     pub(super) fn certificates(&self) -> &[PeerCertificate] {
         self.certificates.get_or_init(|| {
             if let Some(PeerCertificates(certificates)) = self.extensions.get() {
                 return Arc::clone(certificates);
             }
-            // The server is one of tonic's own.
+            // TLS was terminated by the user's own tonic server.
             let tls: Option<&TlsConnectInfo<TcpConnectInfo>> = self.extensions.get();
             let chain = tls.and_then(TlsConnectInfo::peer_certs);
             let parsed = chain.map(|chain| PeerCertificate::parse_all(&chain));
@@ -81,11 +81,11 @@ impl Peer {
     }
 }
 
-/// Cancelled when the server retires the connection that a request came over, and the client has had time to leave it.
+/// Request extension that is cancelled when the grace period after the connection's GOAWAY ends.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Retired(pub(crate) CancellationToken);
 
-/// Returns the address that a request with these extensions came from, if its connection has one.
+/// Returns the remote address of a request, if it arrived over TCP.
 pub(crate) fn address(extensions: &Extensions) -> Option<SocketAddr> {
     let tcp = extensions.get::<TcpConnectInfo>();
     #[cfg(feature = "_tls-any")]

@@ -10,7 +10,7 @@ use tonic::codec::{DecodeBuf, Decoder};
 use crate::rpc::{Method, MethodDescriptor};
 use crate::util::{Panicked, decode_error, guard};
 
-/// Decodes the requests of `M`.
+/// A tonic decoder for the requests of `M`.
 pub(super) struct RequestDecoder<M>(pub(super) PhantomData<fn() -> M>);
 
 impl<M: Method> Decoder for RequestDecoder<M> {
@@ -22,13 +22,13 @@ impl<M: Method> Decoder for RequestDecoder<M> {
     }
 }
 
-/// Decodes a request of `M` before its handler begins. Nothing else guards the message's own code, which may panic.
+/// Like [`decode`], but turns a panic in the message's `Message` impl into a status.
 pub(crate) fn decode_at_once<M: Method>(request: impl Buf) -> Result<M::Request, Status> {
     guard(|| decode::<M>(request))
         .unwrap_or_else(|panicked| Err(panicked_at_once(&M::DESCRIPTOR, &panicked)))
 }
 
-/// Decodes a request of `M`, or blames the caller if that fails. A message's own code may panic.
+/// Decodes a request of `M`, or returns `InvalidArgument`. A custom `Message` impl may panic.
 pub(crate) fn decode<M: Method>(request: impl Buf) -> Result<M::Request, Status> {
     M::Request::decode(request).map_err(|error| {
         let error = decode_error(&error);
@@ -36,7 +36,7 @@ pub(crate) fn decode<M: Method>(request: impl Buf) -> Result<M::Request, Status>
     })
 }
 
-/// The status of a call that panicked before its handler began.
+/// Returns the status of a call that panicked before its handler started.
 pub(crate) fn panicked_at_once(method: &MethodDescriptor, panicked: &Panicked) -> Status {
     let (method, message) = (method.full_name(), &panicked.0);
     Status::internal(format!(
@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_of_an_error_in_a_deeply_nested_request_is_cut() {
+    fn decode_error_of_deeply_nested_request_is_truncated() {
         let mut bytes = Vec::new();
         for _ in 0..200 {
             let mut outer = vec![1 << 3 | 2];

@@ -23,9 +23,10 @@ use crate::rpc::{Alarm, Deadline, GRPC_TIMEOUT, MessageSize, Method};
 use crate::server::limits::{Counted, StreamLimits, Visit};
 use crate::util::{Mutex, debug_fields};
 
-/// The requests of a call that takes a stream of them, until the call ends. Clones share them.
+/// The request body of a client-streaming call. Clones share the body.
 ///
-/// tonic's streams of requests also end when the client cancels the call. Half an upload would look like a whole one.
+/// tonic 0.14 ends a request stream normally when the client cancels, so a partial upload would look complete. This
+/// type yields an error instead.
 #[derive(Clone)]
 pub(crate) struct Requests {
     body: Arc<Mutex<RequestBody>>,
@@ -36,24 +37,23 @@ pub(crate) struct Requests {
 enum RequestBody {
     Open {
         body: Body,
-        /// What was read of it already.
         ahead: Box<ReadAhead>,
-        /// Whether an end that the body does not announce may be a reset of HTTP/2.
+        /// Whether the body is HTTP/2, where an end without END_STREAM means a reset.
         can_be_reset: bool,
-        /// The handler, while it waits for a request.
+        /// The handler's waker, while it waits for a request.
         reader: Option<Waker>,
-        /// The client's deadline.
+        /// Expires at the client's deadline.
         late: Alarm,
     },
-    /// The client has sent all of it.
+    /// The client has finished sending.
     Whole,
     BrokenOff,
-    /// The handler has left too much of it unread.
+    /// The read-ahead buffer overflowed.
     Overrun,
 }
 
 impl Requests {
-    /// Takes the requests out of the HTTP request that carries them. `ahead` reads them before the handler does.
+    /// Takes the body out of `request`.
     pub(crate) fn take(
         request: &mut http::Request<Body>,
         ahead: ReadAhead,
@@ -76,9 +76,9 @@ impl Requests {
         }
     }
 
-    /// Decodes them for the handler of `M`.
+    /// Returns the stream of decoded requests for the handler of `M`.
     pub(crate) fn decode<M: Method>(&self) -> Streaming<M::Request> {
-        // tonic takes it for a response, because it hides from handlers that a request was cancelled.
+        // Decoded as a response, because tonic 0.14 swallows `Cancelled` errors in request streams.
         Streaming::new_response(
             RequestDecoder::<M>(PhantomData),
             self.clone(),
@@ -88,8 +88,8 @@ impl Requests {
         )
     }
 
-    /// Runs `handling`, and reads the requests that it leaves unread. HTTP/2 closes connections on which too many small ones
-    /// wait.
+    /// Runs `handler` while buffering the requests that it has not read yet. h2 0.4 closes a connection that has too
+    /// many small unread frames.
     pub(crate) async fn read_ahead_of<F: Future>(self, handling: F) -> F::Output {
         let mut handling = pin!(handling);
         poll_fn(|cx| {
@@ -122,11 +122,11 @@ impl Requests {
         let dropped = overrun.then(|| mem::replace(&mut *shared, RequestBody::Overrun));
         drop(shared);
         drop(dropped);
-        // The body wakes only who asked last, and that was not the reader.
+        // Polling the body replaced the reader's waker, so wake the reader here.
         reader.inspect(Waker::wake_by_ref);
     }
 
-    /// Ends them, because nobody waits for the handler any more. HTTP/2 then tells the client to send no others.
+    /// Drops the body of a cancelled call. HTTP/2 then tells the client to stop sending.
     pub(crate) fn break_off(&self) {
         let mut body = self.body.lock();
         if let RequestBody::Open { .. } = *body {
@@ -139,7 +139,7 @@ impl Requests {
     }
 }
 
-/// tonic has refused other encodings before.
+/// Parses `grpc-encoding`. tonic has already rejected unsupported values.
 fn encoding_of(name: &HeaderValue) -> Option<CompressionEncoding> {
     match name.as_bytes() {
         #[cfg(feature = "gzip")]
@@ -176,7 +176,7 @@ impl RequestBody {
                 Ok(trailers) => (Self::Whole, trailers),
                 Err(frame) => return Poll::Ready(Ok(frame)),
             },
-            // hyper hides a reset without an error code, as some proxies send it.
+            // hyper 1 reports RST_STREAM(NO_ERROR), which some proxies send, as a normal end.
             Poll::Ready(None) if *can_be_reset && !body.is_end_stream() => {
                 (Self::BrokenOff, HeaderMap::new())
             }
@@ -190,7 +190,7 @@ impl RequestBody {
         Poll::Ready(self.end(trailers))
     }
 
-    /// How the requests have ended, as trailers of a response would say it.
+    /// Returns the body's final frame: OK trailers if it is complete, or an error.
     fn end(&self, mut trailers: HeaderMap) -> Result<Frame<Bytes>, Status> {
         match self {
             Self::Whole => {
@@ -198,10 +198,10 @@ impl RequestBody {
                 Ok(Frame::trailers(trailers))
             }
             Self::Overrun => Err(Status::resource_exhausted(
-                "the handler has left more requests unread than its client may have waiting (StreamLimits::backlog)",
+                "the handler has left too many requests unread (StreamLimits::backlog)",
             )),
             _ => Err(Status::cancelled(
-                "the stream of requests broke off before its end: the caller gave up, or its connection is lost",
+                "the request stream ended early: the call was cancelled, or its connection was lost",
             )),
         }
     }
@@ -221,48 +221,46 @@ impl http_body::Body for Requests {
 
 debug_fields!(Requests, |_| {});
 
-/// The bytes from which on h2 does not count a frame as small. What unread frames lack counts against their connection, which
-/// is closed in the end, whatever its other calls do.
+/// h2 0.4 charges `256 - len` bytes for each unread DATA frame shorter than this, and closes the whole connection when
+/// the total is too high.
 const SMALL: usize = 256;
 
-/// How many bytes of frames that are not small are read ahead at once, because small ones may follow them. HTTP/2's flow control
-/// holds the client back after that.
+/// Bytes of large frames to read ahead in one step, to reach any small frames behind them. Beyond that, HTTP/2 flow
+/// control applies backpressure.
 const LARGE: usize = 1024 * 1024;
 
-/// How long a handler reads nothing before as many of them are read again: the next small ones may be behind those.
+/// Time that the handler must be idle before the next read-ahead step.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The most bytes that a handler gets at once.
+/// Max bytes passed to the decoder at once.
 const PIECE: usize = 64 * 1024;
 
-/// The most frames that are read in one go.
+/// Max frames read before yielding.
 const FRAMES: usize = 1024;
 
-/// What a body yields.
 type Next = Option<Result<Frame<Bytes>, Status>>;
 
-/// What was read of a stream of requests before its handler asked for it, so that small frames do not stay in HTTP/2.
+/// A buffer that moves request data out of h2 before the handler asks for it.
 pub(crate) struct ReadAhead {
     bytes: BytesMut,
-    /// How many of the bytes came in frames that are not small.
+    /// Buffered bytes that arrived in large frames.
     large: usize,
-    /// How many of those may be read.
+    /// The current limit on `large`.
     most_large: usize,
-    /// Until more of them may.
+    /// Expires when `max_large` may be raised.
     pause: Option<Pin<Box<Sleep>>>,
-    /// How the body ended behind them.
+    /// The trailers, error or end that followed the buffered bytes.
     end: Option<Next>,
     limits: StreamLimits,
-    /// Counts the bytes among the peer's waiting requests.
+    /// Charges the buffer to the address's backlog budget.
     counted: Counted,
     _visit: Visit,
 }
 
-/// The handler has left more unread than its client may have waiting.
+/// The read-ahead buffer exceeded the backlog limit.
 pub(crate) struct Overrun;
 
 impl ReadAhead {
-    /// Reads ahead within `limits`. What it reads counts as that of the peer who has the `visit`.
     pub(crate) fn new(limits: StreamLimits, visit: Visit) -> Self {
         Self {
             bytes: BytesMut::new(),
@@ -276,14 +274,10 @@ impl ReadAhead {
         }
     }
 
-    /// Reads what has arrived of `body`. Returns whether that was anything.
-    ///
-    /// # Errors
-    ///
-    /// If too much waits.
+    /// Buffers the available frames of `body`, and returns whether there were any.
     pub(crate) fn read(&mut self, body: &mut Body, cx: &mut Context<'_>) -> Result<bool, Overrun> {
         for read in 0..FRAMES {
-            // Small frames are read even if that fails their stream: in HTTP/2, they would cost the client its connection.
+            // Read small frames even if that overflows this stream. Left in h2, they would close the whole connection.
             let has_only_small = !self.bytes.is_empty() && self.large == 0;
             let may_read = has_only_small || !self.counted.is_full();
             if self.end.is_some() || !may_read || !self.may_read_large(cx) {
@@ -303,7 +297,7 @@ impl ReadAhead {
         Ok(true)
     }
 
-    /// What the handler gets next, if anything was read ahead.
+    /// Returns the next buffered item, if any.
     pub(crate) fn take(&mut self) -> Option<Next> {
         if self.bytes.is_empty() {
             return self.end.take();
@@ -319,7 +313,7 @@ impl ReadAhead {
         Some(Some(Ok(Frame::data(piece))))
     }
 
-    /// Whether the next frame may be a large one.
+    /// Returns whether there is allowance for another large frame.
     fn may_read_large(&mut self, cx: &mut Context<'_>) -> bool {
         if self.large < self.most_large {
             return true;

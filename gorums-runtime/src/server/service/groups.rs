@@ -1,4 +1,4 @@
-//! Several replicas of one service, each of which belongs to a group of its own.
+//! Routes calls to one of several replicas of a service, by group id.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -8,14 +8,14 @@ use tonic::Status;
 use crate::server::handler::Context;
 use crate::util::{RwLock, debug_fields};
 
-/// The replicas of several groups of one service, such as the shards of a store, in one process. They share its server and its
-/// connections.
+/// Several replicas of one service in one process, keyed by group id, such as the shards of a store. They share the
+/// server and its connections.
 ///
-/// A call names its group by [`CallOptions::group`](crate::CallOptions::group). Without a name, it fails with `InvalidArgument`,
-/// and with that of a group that is not here, with `NotFound`.
+/// A call selects its group with [`CallOptions::group`](crate::CallOptions::group). It fails with `InvalidArgument` if
+/// it selects none, and with `NotFound` if the server does not have the group.
 ///
-/// A cheap handle: clones have the same replicas. Groups come and go while the server runs. Handlers of one client begin one by one
-/// whatever their group is, so one that waits should call [`release`](Context::release).
+/// Cloning is cheap, and clones share the replicas. Groups can be added and removed while the server runs. A client's
+/// requests are handled in order across all groups, so a handler that waits should call [`release`](Context::release).
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -37,34 +37,34 @@ use crate::util::{RwLock, debug_fields};
 pub struct Groups<T>(Arc<RwLock<HashMap<u64, Arc<T>>>>);
 
 impl<T> Groups<T> {
-    /// No groups yet.
+    /// Creates an empty set of groups.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds a group, whose calls `replica` handles. Returns the replica that did so before, if any.
+    /// Sets the replica of `group`, and returns the previous one, if any.
     pub fn insert(&self, group: u64, replica: impl Into<Arc<T>>) -> Option<Arc<T>> {
         let mut replicas = self.0.write();
         replicas.insert(group, replica.into())
     }
 
-    /// Removes a group, and returns its replica. Handlers that are running go on.
+    /// Removes a group and returns its replica. Running handlers are not affected.
     pub fn remove(&self, group: u64) -> Option<Arc<T>> {
         let mut replicas = self.0.write();
         replicas.remove(&group)
     }
 
-    /// The replica of a group.
+    /// Returns the replica of `group`.
     pub fn get(&self, group: u64) -> Option<Arc<T>> {
         let replicas = self.0.read();
         replicas.get(&group).cloned()
     }
 
-    /// The replica of the group that a call names.
+    /// Returns the replica of the group that the call selects.
     fn called(&self, context: &Context) -> Result<Arc<T>, Status> {
         let named = context.group().and_then(|group| group.parse().ok());
         let group = named.ok_or_else(|| {
-            Status::invalid_argument("the call names no group; set one by CallOptions::group")
+            Status::invalid_argument("the call has no group; set one with CallOptions::group")
         })?;
         let replica = self.get(group);
         replica.ok_or_else(|| Status::not_found(format!("there is no group {group} here")))
@@ -85,14 +85,14 @@ impl<T> Clone for Groups<T> {
 
 debug_fields!([T] Groups<T>, |it| (it.0.read().keys()));
 
-/// Who handles the calls of a service: one replica, or that of the group that a call names.
+/// The target of a service's calls: a single replica, or one per group.
 pub(super) enum Replicas<T> {
     One(Arc<T>),
     Groups(Groups<T>),
 }
 
 impl<T> Replicas<T> {
-    /// The replica that handles a call.
+    /// Returns the replica that handles the call.
     #[inline]
     pub(super) fn of(self, context: &Context) -> Result<Arc<T>, Status> {
         match self {

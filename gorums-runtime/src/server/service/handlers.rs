@@ -1,7 +1,6 @@
 //! The handlers of a service's methods.
 
 use std::collections::HashMap;
-use std::fmt;
 use std::sync::Arc;
 
 use futures::{FutureExt, TryFutureExt};
@@ -15,6 +14,7 @@ use crate::server::grpc::PlainHandler;
 use crate::server::handler::{Context, ReplySink, guarded, within, within_of_stream};
 use crate::server::request::decode_at_once;
 use crate::server::stream::{Answering, no_reply, reply, with_many, with_one};
+use crate::util::debug_fields;
 use crate::wire::RpcStatus;
 
 /// The handlers of plain gRPC calls, by path.
@@ -23,7 +23,7 @@ pub(crate) type PlainHandlers = HashMap<&'static str, (&'static MethodDescriptor
 /// The handlers of calls on node streams.
 pub(crate) type StreamHandlers = Vec<(&'static MethodDescriptor, Arc<Answering>)>;
 
-/// The functions of a replica `T` that handle the methods of a service. Generated code builds it.
+/// The table that maps a service's methods to functions of the replica `T`. Generated code fills it.
 pub struct Handlers<T> {
     replicas: Replicas<T>,
     plain: PlainHandlers,
@@ -31,12 +31,12 @@ pub struct Handlers<T> {
 }
 
 impl<T: Send + Sync + 'static> Handlers<T> {
-    /// Creates the handlers of `replica`; none yet.
+    /// Creates an empty table for `replica`.
     pub fn new(replica: Arc<T>) -> Self {
         Self::of(Replicas::One(replica))
     }
 
-    /// Creates the handlers of the replicas of `groups`; none yet.
+    /// Creates an empty table for the replicas in `groups`.
     pub(crate) fn of_groups(groups: Groups<T>) -> Self {
         Self::of(Replicas::Groups(groups))
     }
@@ -77,8 +77,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
             .one_request::<M, (), _>(handler, |()| M::Reply::default())
     }
 
-    /// Handles a one-way method with a stream of requests: each is a call of its own, and one is handled after the
-    /// other.
+    /// Handles a client-streaming one-way method. Each request is a separate call, and the calls run in order.
     pub fn one_way_stream<M, F>(&mut self, _: M, function: F) -> &mut Self
     where
         M: Method,
@@ -97,7 +96,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
                         let (interceptors, context) = (interceptors.as_ref(), context.clone());
                         let handling =
                             within::<M, (), _>(interceptors, context, Ok(request), handler.clone());
-                        // A handler that panics, or a message that is refused, must not lose the requests after it.
+                        // A panic or rejection must not lose the following requests.
                         if let Err(status) = guarded(&M::DESCRIPTOR, handling).await
                             && let Some(failures) = &failures
                         {
@@ -188,7 +187,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         self
     }
 
-    /// Answers plain gRPC calls with one request by what `reply` makes of the outcome of `handler`.
+    /// Registers a unary plain gRPC handler. `reply` converts the handler's output to the reply.
     fn one_request<M, R, Fut>(
         &mut self,
         handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
@@ -217,7 +216,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     }
 }
 
-/// Handles a call by `function` of the replica that it is for. `outcome` makes the call's outcome of what that returns.
+/// Calls `function` on the call's replica. `outcome` converts its output to the call's result.
 fn handle<T, A, O, R>(
     replicas: Replicas<T>,
     context: Context,
@@ -238,28 +237,24 @@ where
     })
 }
 
-/// Reports a call that has failed.
+/// Logs the error, if `outcome` is one.
 fn reported<R>(outcome: Result<R, Status>) -> Result<R, Status> {
     outcome.inspect_err(handler_failed)
 }
 
-impl<T> fmt::Debug for Handlers<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Handlers").field(&self.plain.keys()).finish()
-    }
-}
+debug_fields!([T] Handlers<T>, |it| (it.plain.keys()));
 
-/// A function of a replica trait that takes the context and `Arguments`: the request `(request,)`, or `(request, replies)` with a
-/// sink for the replies.
+/// An async method of a replica trait. It takes the context and `Arguments`, which is `(request,)` or `(request,
+/// sink)`.
 ///
-/// Every such function implements it, so that generated code can refer to it as `T::read`.
+/// The blanket impls let generated code pass a method as `T::read`.
 pub trait Function<'a, T: 'a, Arguments>: Copy + Send + Sync + 'static {
-    /// The output of its future.
+    /// The method's result.
     type Output;
-    /// The future that it returns.
+    /// The future that the method returns.
     type Future: Future<Output = Self::Output> + Send;
 
-    /// Calls it on `replica`.
+    /// Calls the method on `replica`.
     fn call(self, replica: &'a T, context: &'a Context, arguments: Arguments) -> Self::Future;
 }
 

@@ -1,4 +1,4 @@
-//! What a server reports of its health.
+//! The gRPC health service.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::convert::Infallible;
@@ -19,17 +19,16 @@ use tonic_prost::ProstCodec;
 use super::replica::ServiceName;
 use crate::util::debug_fields;
 
-/// The path of the method of which `tonic-health` has no code yet.
+/// Path of the `List` method, which tonic-health 0.14 does not implement.
 const LIST: &str = "/grpc.health.v1.Health/List";
 
-/// How many bytes a request may have. It names a service: an error repeats the name, and who watches keeps it here.
+/// Max size of a request. It bounds the service name, which errors echo and `Watch` retains.
 const MOST: usize = 2 * 1024;
 
-/// What a server's health service reports: whether the server, and each of its services, is ready for calls. Clones
-/// share it.
+/// The readiness of a server and its services, as reported by the gRPC health service. Clones share the state.
 ///
-/// Everything is ready until [`set_ready`](Self::set_ready) says otherwise, and nothing once the server shuts down. It
-/// only informs those who ask, such as load balancers and Kubernetes: calls are served all the same.
+/// All services are ready until [`set_ready`](Self::set_ready) changes that, or the server shuts down. Readiness only
+/// informs health checkers, such as load balancers and Kubernetes. A server that is not ready still handles calls.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -55,29 +54,30 @@ pub struct Health {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The services that are served. The empty name, which stands for the whole server, is not among them.
+    /// The registered services, without the empty name that stands for the whole server.
     names: BTreeSet<&'static str>,
     /// Whether the whole server is not ready.
     unready: bool,
-    /// The services that are not ready by themselves.
+    /// The services that were individually marked as not ready.
     unready_services: HashSet<&'static str>,
     stopped: bool,
 }
 
 impl State {
-    /// What is reported of the service with this name.
+    /// Returns the status of the service `name`.
     fn of(&self, name: &str) -> ServingStatus {
-        let is_unready = self.unready || self.stopped || self.unready_services.contains(name);
-        match is_unready {
-            _ if !name.is_empty() && !self.names.contains(name) => ServingStatus::ServiceUnknown,
-            true => ServingStatus::NotServing,
-            false => ServingStatus::Serving,
+        if !name.is_empty() && !self.names.contains(name) {
+            ServingStatus::ServiceUnknown
+        } else if self.unready || self.stopped || self.unready_services.contains(name) {
+            ServingStatus::NotServing
+        } else {
+            ServingStatus::Serving
         }
     }
 }
 
 impl Health {
-    /// Creates the health of a server that is ready.
+    /// Creates a state in which the server is ready.
     pub fn new() -> Self {
         Self::default()
     }
@@ -89,13 +89,16 @@ impl Health {
 
     /// Sets whether the service `S` is ready, such as `RegisterService`.
     pub async fn set_service_ready<S: ServiceName>(&self, ready: bool) {
-        self.state.send_modify(|state| match ready {
-            true => drop(state.unready_services.remove(S::NAME)),
-            false => drop(state.unready_services.insert(S::NAME)),
+        self.state.send_modify(|state| {
+            if ready {
+                state.unready_services.remove(S::NAME);
+            } else {
+                state.unready_services.insert(S::NAME);
+            }
         });
     }
 
-    /// Reports on these services, too.
+    /// Registers the services of a server that is starting.
     pub(crate) fn serve(&self, names: impl IntoIterator<Item = &'static str>) {
         self.state.send_modify(|state| {
             state.names.extend(names);
@@ -103,12 +106,12 @@ impl Health {
         });
     }
 
-    /// Reports the server, which shuts down, as not ready from now on.
+    /// Marks the server as shutting down.
     pub(crate) fn stop(&self) {
         self.state.send_modify(|state| state.stopped = true);
     }
 
-    /// The gRPC service that reports it.
+    /// Returns the gRPC service that reports this state.
     pub(crate) fn service(&self) -> HealthService {
         HealthService(self.clone())
     }
@@ -120,7 +123,7 @@ fn response(status: ServingStatus) -> HealthCheckResponse {
     }
 }
 
-/// The methods of which `tonic-health` has the code.
+/// The `Check` and `Watch` methods.
 #[derive(Debug)]
 struct Checks(Health);
 
@@ -142,7 +145,8 @@ impl health_server::Health for Checks {
 
     type WatchStream = BoxStream<'static, Result<HealthCheckResponse, Status>>;
 
-    /// Reports each change, and ends with the server. A service may become known later.
+    /// Streams status changes until the server stops. An unknown service is not an error, as it may be registered
+    /// later.
     async fn watch(
         &self,
         request: Request<HealthCheckRequest>,
@@ -180,7 +184,7 @@ struct HealthListResponse {
     statuses: HashMap<String, HealthCheckResponse>,
 }
 
-/// gRPC's health service, with all its methods.
+/// The gRPC health service: `Check`, `Watch` and `List`.
 #[derive(Clone, Debug)]
 pub(crate) struct HealthService(Health);
 

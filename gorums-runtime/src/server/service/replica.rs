@@ -23,13 +23,13 @@ use crate::server::peer::address;
 use crate::server::stream::Answering;
 use crate::util::debug_fields;
 
-/// A service, as a type. Generated code implements it.
+/// A marker type for a service. Generated code implements it.
 pub trait ServiceName: 'static {
     /// The service's full name, such as `register.Register`.
     const NAME: &'static str;
 }
 
-/// How a replica `T` handles a service. Generated code implements it for every `T` that implements the service's
+/// Binds a service's methods to a replica `T`. Generated code implements it for every `T` that implements the service's
 /// replica trait.
 pub trait Serve<T>: ServiceName {
     /// Adds the functions of the replica trait to `handlers`.
@@ -54,18 +54,17 @@ pub trait Serve<T>: ServiceName {
 /// # }
 /// ```
 pub struct ReplicaServer<S> {
-    /// The service without its type.
     pub(crate) handling: Replica,
     _service: PhantomData<fn() -> S>,
 }
 
-/// A service without its type, so that what is around it is compiled once for all services.
+/// A type-erased [`ReplicaServer`], so that routing is compiled once for all services.
 #[derive(Clone)]
 pub(crate) struct Replica {
     plain: Arc<PlainHandlers>,
     pub(super) on_stream: Arc<[(&'static MethodDescriptor, Arc<Answering>)]>,
     pub(crate) messages: ServiceOptions,
-    /// Those of the router that serves it, if one does.
+    /// The router's state, or the defaults if there is no router.
     pub(crate) terms: Arc<Terms>,
 }
 
@@ -79,7 +78,7 @@ impl<S> ReplicaServer<S> {
         Self::shared(Arc::new(replica))
     }
 
-    /// Like [`new`](Self::new), for a replica that is used elsewhere, too.
+    /// Like [`new`](Self::new), for a replica that is already in an `Arc`.
     pub fn shared<T>(replica: Arc<T>) -> Self
     where
         S: Serve<T>,
@@ -88,7 +87,7 @@ impl<S> ReplicaServer<S> {
         Self::of(Handlers::new(replica))
     }
 
-    /// Creates the service `S` for several groups, each of which has a replica of its own; see [`Groups`].
+    /// Creates the service `S` with one replica per group; see [`Groups`].
     pub fn groups<T>(groups: &Groups<T>) -> Self
     where
         S: Serve<T>,
@@ -116,9 +115,9 @@ impl<S> ReplicaServer<S> {
         }
     }
 
-    /// Limits how long a handler may take, on both transports; there is no limit by default. When the time is up, the
-    /// caller gets `DeadlineExceeded`, if it waits for a reply, and the handler's [`Context`] is
-    /// cancelled. The handler still runs to its end. On a node stream, the client's next request waits for it.
+    /// Sets a handler timeout for both transports; there is none by default. When it expires, the call fails with
+    /// `DeadlineExceeded` and the handler's [`Context`] is cancelled. The handler still runs to completion, and on a
+    /// node stream the client's next request still waits for it.
     ///
     /// ```
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -135,17 +134,16 @@ impl<S> ReplicaServer<S> {
         self
     }
 
-    /// Accepts requests that are compressed with `encoding`, and with the encodings of earlier calls of this method.
-    /// Other compressed requests get `Unimplemented`; by default all of them do. Needs the crate's feature `gzip` or
-    /// `zstd`.
+    /// Accepts requests compressed with `encoding`. Call this once per encoding; requests with any other encoding fail
+    /// with `Unimplemented`. Requires the `gzip` or `zstd` feature.
     #[cfg(any(feature = "gzip", feature = "zstd"))]
     pub fn accept_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
         self.handling.messages.accept_compressed.enable(encoding);
         self
     }
 
-    /// Compresses replies with `encoding` for clients that accept it. By default replies are not compressed. Needs the
-    /// crate's feature `gzip` or `zstd`.
+    /// Compresses replies with `encoding` for clients that accept it. By default, replies are not compressed. Requires
+    /// the `gzip` or `zstd` feature.
     #[cfg(any(feature = "gzip", feature = "zstd"))]
     pub fn send_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
         self.handling.messages.send_compressed.enable(encoding);
@@ -179,7 +177,7 @@ impl Replica {
         })
     }
 
-    /// Refuses a call of an unknown method.
+    /// Rejects a call to an unknown method.
     fn refuse(
         &self,
         request: http::Request<Body>,
@@ -188,7 +186,7 @@ impl Replica {
         let name = request.uri().path().trim_start_matches('/').to_owned();
         let refusal = Status::unimplemented(format!("there is no method {name} here"));
         let request = tonic::Request::from_http(request);
-        // `refuse_unknown` has counted it.
+        // The call was counted above, so the context records no metrics.
         let (context, _) = Context::of(&UNKNOWN, request, None, None, &HandlerMeter::default());
         let interceptors = self.terms.interceptors.clone();
         Interceptors::refuse(interceptors, context, name, refusal)
@@ -214,7 +212,7 @@ impl<S> tower::Service<http::Request<Body>> for ReplicaServer<S> {
     }
 }
 
-/// Says of the answer to a request that tonic found too large whose limit it is.
+/// Rewrites tonic's error for an oversized request, so that it names the server's limit.
 fn name_limit(answer: http::Response<Body>, limit: MessageSize) -> http::Response<Body> {
     match status::failure(answer.headers()) {
         Some(status) if matches!(status.code(), Code::OutOfRange | Code::ResourceExhausted) => {

@@ -21,9 +21,9 @@ use crate::server::peer::{Clients, Members};
 use crate::server::stream::NodeStreams;
 use crate::util::debug_fields;
 
-/// The services of a server: any number of replicas, and other gRPC services beside them.
+/// The services of a server: any number of replicas and other gRPC services.
 ///
-/// A [`Server`](crate::Server) serves a router. So does a tonic server of your own:
+/// Serve a router with a [`Server`](crate::Server), or with your own tonic server:
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -43,7 +43,7 @@ use crate::util::debug_fields;
 #[must_use = "a router does nothing until it is served"]
 pub struct Router {
     routes: Routes,
-    /// By the names of their services.
+    /// Each replica with its service name.
     replicas: Vec<(&'static str, Replica)>,
     names: Vec<&'static str>,
     streams: NodeStreams,
@@ -59,7 +59,7 @@ impl Router {
     ///
     /// # Panics
     ///
-    /// When a service of the same name was added before.
+    /// If a service with the same name was already added.
     pub fn add_replica<S: ServiceName>(self, replica: ReplicaServer<S>) -> Self {
         self.add(S::NAME, replica.handling)
     }
@@ -74,9 +74,8 @@ impl Router {
         self
     }
 
-    /// Limits the size of a request that the replicas accept and of a reply that they send, in bytes without metadata
-    /// and before compression, on both transports. The default is 4 MiB, as everywhere in gRPC, which has no messages of
-    /// more than 4 GiB.
+    /// Limits the size of requests and replies on both transports. The size excludes metadata and is measured before
+    /// compression. The default is 4 MiB, as usual in gRPC, and the protocol's maximum is 4 GiB.
     ///
     /// A call with a larger request or reply fails with `OutOfRange`. The clients have [a limit of their
     /// own](crate::ManagerBuilder::max_message_size), so raise both.
@@ -85,8 +84,8 @@ impl Router {
         self
     }
 
-    /// Limits what the node streams of one client may ask of the replicas; the default is [`StreamLimits::new`]. The
-    /// limits on unread replies apply to the replicas' plain gRPC calls, too.
+    /// Sets the resource limits for each client's node streams; the default is [`StreamLimits::new`]. The limits on
+    /// unread replies also apply to plain gRPC calls.
     pub fn stream_limits(mut self, limits: StreamLimits) -> Self {
         self.streams.terms.limits = limits;
         self
@@ -96,7 +95,7 @@ impl Router {
     ///
     /// # Panics
     ///
-    /// When a service of the same name was added before.
+    /// If a service with the same name was already added.
     pub fn add_service<S>(mut self, service: S) -> Self
     where
         S: tower::Service<
@@ -115,28 +114,28 @@ impl Router {
         self
     }
 
-    /// Puts `interceptor` around the calls of all replicas, inside of those that were added before; see
-    /// [`ServerInterceptor`]. Other [services](Self::add_service) have none.
+    /// Adds an interceptor for the calls of all replicas, but not for other [services](Self::add_service). Interceptors
+    /// run in the order they were added; see [`ServerInterceptor`].
     pub fn intercept(mut self, interceptor: impl ServerInterceptor) -> Self {
         Interceptors::push(&mut self.streams.terms.interceptors, interceptor);
         self
     }
 
-    /// Measures the calls of all replicas; see [`metrics`](crate::metrics). Needs the crate's feature `metrics`.
+    /// Records [`metrics`](crate::metrics) for the calls of all replicas. Requires the `metrics` feature.
     #[cfg(feature = "metrics")]
     pub fn metrics(mut self, metrics: &crate::observe::metrics::Metrics) -> Self {
         self.streams.measure(metrics);
         self
     }
 
-    /// The same services for one server, whose end is not that of others.
+    /// Gives the router its own shutdown state, so that stopping its server does not stop its clones.
     pub(crate) fn of_one_server(mut self) -> Self {
         self.streams.stop = self.streams.stop.child_token();
         self.streams.terms.handlers = TaskTracker::new();
         self
     }
 
-    /// Makes the server one of a system, whose members it knows.
+    /// Sets the members of the system that the server belongs to.
     pub(crate) fn join(mut self, members: Members) -> Self {
         self.streams.terms.members = members;
         self
@@ -149,7 +148,7 @@ impl Router {
         self
     }
 
-    /// Serves the calls that nodes make to this process as their client.
+    /// Returns a server for reverse calls, which nodes make to this process on its own streams.
     pub(crate) fn reverse_server(&self) -> Arc<dyn ReverseServer> {
         Arc::new(self.streams.clone().of_one_server())
     }
@@ -157,17 +156,17 @@ impl Router {
     fn add_name(&mut self, name: &'static str) {
         assert!(
             !self.names.contains(&name),
-            "a service named {name} was added before"
+            "a service named {name} was already added"
         );
         self.names.push(name);
     }
 
-    /// Returns the services' names, such as `register.Register`, in the order of their addition.
+    /// Returns the service names, such as `register.Register`, in the order they were added.
     pub fn names(&self) -> impl ExactSizeIterator<Item = &'static str> + '_ {
         self.names.iter().copied()
     }
 
-    /// Returns what ends the node streams when a tonic server of your own shuts down.
+    /// Returns a handle that closes the node streams, for shutting down your own tonic server.
     pub fn stream_shutdown(&self) -> StreamShutdown {
         StreamShutdown::new(self.streams.stop.clone())
     }
@@ -185,19 +184,18 @@ impl Router {
         let mut routes = self.routes;
         for (name, mut replica) in self.replicas {
             replica.terms = Arc::clone(&terms);
-            // The bodies of axum's requests are others than tonic's.
+            // axum and tonic use different body types.
             let replica =
                 service_fn(move |request: http::Request<_>| replica.answer(request.map(Body::new)));
             let router = routes.axum_router_mut();
             *router = mem::take(router).route_service(&format!("/{name}/{{*rest}}"), replica);
         }
-        match self.streams.is_empty() {
-            true => routes,
-            false => routes.add_service(self.streams.of_one_server()),
+        if self.streams.is_empty() {
+            return routes;
         }
+        routes.add_service(self.streams.of_one_server())
     }
 
-    /// How long a client may leave what waits for it unread.
     pub(crate) fn stall_timeout(&self) -> Duration {
         self.streams.terms.limits.stall_timeout
     }
@@ -207,7 +205,7 @@ impl Router {
         &self.streams.terms.handlers
     }
 
-    /// Cancelling this token ends the node streams. They finish the requests that have begun and take no others.
+    /// Returns the token that drains the node streams: they finish their running handlers and reject other requests.
     pub(crate) fn stop(&self) -> &CancellationToken {
         &self.streams.stop
     }
@@ -224,20 +222,19 @@ debug_fields!(Router, |it| {
     streams: it.streams,
 });
 
-/// What can be served by an `S`, a [`Server`](crate::Server) or a [`Router`]: whatever converts into
-/// one.
+/// A value that converts into `S`, which is a [`Server`](crate::Server) or a [`Router`].
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be served as it is",
-    label = "this is no service",
+    label = "this is not a service",
     note = "wrap a replica in the type that is generated for its service: for a service `Storage`, write \
             `StorageReplicaServer::new(replica)`"
 )]
 pub trait Servable<S> {
-    /// Converts it.
+    /// Performs the conversion.
     fn into_service(self) -> S;
 }
 
-// Else the compiler would name the conversion that is missing.
+// Without this attribute, the compiler would report the missing `Into` instead of the message above.
 #[diagnostic::do_not_recommend]
 impl<S, T: Into<S>> Servable<S> for T {
     fn into_service(self) -> S {

@@ -1,11 +1,12 @@
-//! The graceful end of node streams in a server of one's own.
+//! Graceful shutdown of node streams in a user's own tonic server.
 
 use tokio_util::sync::CancellationToken;
 
-/// Ends the node streams of a [`Router`](crate::server::Router), so that a tonic server of your own can shut down.
+/// A handle that closes the node streams of a [`Router`](crate::server::Router), so that your own tonic server can shut
+/// down.
 ///
-/// A node stream lasts until its client ends it, and tonic's graceful shutdown waits for all streams. Begin the shutdown of
-/// the node streams with that of the server. A [`Server`](crate::Server) does so itself.
+/// A node stream stays open until its client closes it, and tonic's graceful shutdown waits for all streams. Call
+/// [`begin`](Self::begin) when the server starts shutting down. A [`Server`](crate::Server) does this automatically.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -33,8 +34,8 @@ impl StreamShutdown {
         Self(stop)
     }
 
-    /// Makes all node streams end: they finish the calls that have begun, and take no others. A call that has not begun
-    /// fails with `Unavailable`. Streams that clients open later end likewise.
+    /// Drains and closes all node streams, including any opened later. Running handlers finish, and calls that have not
+    /// started fail with `Unavailable`.
     pub fn begin(&self) {
         self.0.cancel();
     }

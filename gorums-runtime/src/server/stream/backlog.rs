@@ -1,4 +1,4 @@
-//! The requests of a stream that wait for their turn.
+//! The queue of requests whose handlers have not started.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -9,27 +9,26 @@ use crate::rpc::Deadline;
 use crate::server::limits::{Counted, StreamLimits};
 use crate::wire::{Entries, Payload};
 
-/// How many times as many handlers may run at once while handlers of the client wait for requests: those that run may be
-/// waiting for them in turn.
+/// Factor by which the handler limit rises while a nested call is queued. The running handlers may depend on that call,
+/// and would deadlock.
 const NESTED: usize = 16;
 
-/// How much capacity, in requests, an empty backlog keeps.
+/// Capacity that an empty backlog retains.
 const KEPT: usize = 1024;
 
 /// A request without its payload.
 #[derive(Debug)]
 pub(super) struct Request {
     pub(super) number: u64,
-    /// The index of the method that it calls.
+    /// Index into the method table.
     pub(super) method: usize,
     pub(super) entries: Entries,
-    /// When its caller gives up.
     pub(super) deadline: Deadline,
-    /// Whether a handler of the client waits for the answer.
+    /// Whether the call was made by a handler at the client.
     pub(super) is_nested: bool,
 }
 
-/// A request that waits for its turn.
+/// A request in the backlog.
 #[derive(Debug)]
 pub(super) struct Waiting {
     pub(super) request: Request,
@@ -37,25 +36,24 @@ pub(super) struct Waiting {
     pub(super) timer: WaitTimer,
 }
 
-/// Requests that wait for their turn.
+/// A bounded FIFO queue of one stream's requests, with lazy cancellation.
 #[derive(Default)]
 pub(super) struct Backlog {
     limits: StreamLimits,
     waiting: VecDeque<Waiting>,
-    /// Their bytes, which count among those of all streams of the peer.
+    /// Charges the requests to the address's backlog budget.
     counted: Counted,
-    /// How many of the requests handlers of the client wait for.
+    /// The number of queued nested calls.
     nested: usize,
-    /// How many requests have left at the front since the last purge.
+    /// The number of requests popped since the last purge.
     taken: usize,
-    /// The withdrawn numbers, each with the position that the next request had at the time. Earlier requests with that
-    /// number are dropped when their turn comes. Searching for them at once would cost the server more than a
-    /// withdrawal costs its client, which may withdraw numbers that no request has.
+    /// Maps a cancelled call number to the tail position at the time of cancellation. `pop` skips earlier requests with
+    /// that number. An eager search would let a client burn CPU cheaply by cancelling unknown numbers.
     withdrawn: HashMap<u64, usize>,
 }
 
 impl Waiting {
-    /// Creates a request to keep. Copies its payload, which lies in a large buffer that would otherwise stay alive.
+    /// Copies the payload, so that it does not keep a larger receive buffer alive.
     pub(super) fn new(request: Request, payload: Payload<'_>, timer: WaitTimer) -> Self {
         Self {
             request,
@@ -64,14 +62,13 @@ impl Waiting {
         }
     }
 
-    /// How many bytes of memory the request takes.
+    /// Returns the request's memory use in bytes.
     fn size(&self) -> usize {
         size_of::<Self>() + self.payload.len() + self.request.entries.memory()
     }
 }
 
 impl Backlog {
-    /// Creates the backlog of a stream, whose requests are `counted` among those of its peer.
     pub(super) fn new(limits: StreamLimits, counted: Counted) -> Self {
         Self {
             limits,
@@ -80,17 +77,17 @@ impl Backlog {
         }
     }
 
-    /// Whether the backlog holds no request, including withdrawn ones.
+    /// Returns whether the queue is empty. Cancelled requests count until they are removed.
     pub(super) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    /// How many requests wait, including withdrawn ones.
+    /// Returns the queue length, including cancelled requests.
     pub(super) fn len(&self) -> usize {
         self.waiting.len()
     }
 
-    /// How many handlers may run at once with these requests waiting.
+    /// Returns the current limit on concurrent handlers.
     #[inline]
     pub(super) fn most_handlers(&self) -> usize {
         match self.nested {
@@ -99,7 +96,7 @@ impl Backlog {
         }
     }
 
-    /// Whether one more request may wait. Drops withdrawn requests if that is needed.
+    /// Returns whether another request fits, after purging cancelled requests if necessary.
     pub(super) fn make_room(&mut self) -> bool {
         if self.has_room() {
             return true;
@@ -112,8 +109,8 @@ impl Backlog {
     }
 
     fn has_room(&self) -> bool {
-        // A stream on which nothing waits goes on, whatever waits on the peer's other streams. The others need not be
-        // told when there is room: they look again when a handler of theirs has ended.
+        // An empty backlog always accepts a request, so the address's other streams cannot starve it. A blocked stream
+        // needs no wake-up from the budget, because it checks again when it starts its next request.
         self.waiting.len() < self.limits.backlog
             && self.counted.bytes() < self.limits.backlog_bytes
             && (self.waiting.is_empty() || !self.counted.is_full())
@@ -124,7 +121,7 @@ impl Backlog {
         self.waiting.push_back(waiting);
     }
 
-    /// Removes the next request that was not withdrawn.
+    /// Removes the oldest request that was not cancelled.
     #[inline]
     pub(super) fn pop(&mut self) -> Option<Waiting> {
         while let Some(waiting) = self.waiting.pop_front() {
@@ -145,14 +142,14 @@ impl Backlog {
         None
     }
 
-    /// Withdraws all waiting requests with this number.
+    /// Cancels all queued requests with this number.
     pub(super) fn withdraw(&mut self, number: u64) {
         if self.waiting.is_empty() {
             return;
         }
         let next = self.taken + self.waiting.len();
         self.withdrawn.insert(number, next);
-        // Bounds the memory of numbers that no request has.
+        // Bounds the memory used by cancellations of unknown numbers.
         if self.withdrawn.len() > self.waiting.len() {
             self.purge();
         }
@@ -162,9 +159,10 @@ impl Backlog {
         let waiting = std::mem::take(&mut self.waiting);
         let mut kept = VecDeque::with_capacity(waiting.len());
         for (position, waiting) in (self.taken..).zip(waiting) {
-            match self.is_withdrawn(&waiting, position) {
-                true => self.uncount(&waiting),
-                false => kept.push_back(waiting),
+            if self.is_withdrawn(&waiting, position) {
+                self.uncount(&waiting);
+            } else {
+                kept.push_back(waiting);
             }
         }
         self.waiting = kept;
@@ -230,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_withdrawal_drops_all_earlier_requests_of_its_number_and_no_later_one() {
+    fn cancel_drops_only_earlier_requests_with_that_number() {
         let mut backlog = backlog([1, 2, 1, 3, 2, 1]);
         assert_eq!(backlog.pop().map(|waiting| waiting.request.number), Some(1));
         backlog.withdraw(1);
@@ -242,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_that_were_withdrawn_make_room() {
+    fn cancelled_requests_free_capacity() {
         let mut backlog = backlog(0..10);
         backlog.limits = StreamLimits::new().backlog(10, usize::MAX);
         assert!(!backlog.make_room());
@@ -254,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_on_all_streams_of_a_peer_is_bounded_and_each_stream_may_have_one_request() {
+    fn address_budget_is_shared_but_allows_one_request_per_stream() {
         let size = request(0).size();
         let peer = Arc::new(Account::new(3 * size, 1));
         let backlog = || Backlog::new(StreamLimits::new(), Counted::new(&peer, 0));
@@ -275,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn withdrawals_of_unknown_numbers_leave_no_more_than_there_are_requests() {
+    fn unknown_cancellations_use_bounded_memory() {
         let mut backlog = backlog(0..10);
         for number in 100..1000 {
             backlog.withdraw(number);
@@ -285,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn many_withdrawals_of_unknown_numbers_beside_a_full_backlog_are_soon_read() {
+    fn unknown_cancellations_do_not_scan_the_backlog() {
         let mut backlog = backlog(0..16_000);
         let begin = Instant::now();
         for number in 0..300_000 {
@@ -297,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_for_many_requests_is_not_kept_once_they_are_handled() {
+    fn drained_backlog_shrinks() {
         let mut backlog = backlog(0..10_000);
         for number in 20_000..30_000 {
             backlog.withdraw(number);
@@ -308,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_that_waits_does_not_keep_the_buffer_that_it_came_in() {
+    fn queued_request_does_not_retain_receive_buffer() {
         let buffer = Bytes::from(vec![7; 64 * 1024]);
         let request = request(1).request;
         let payload = buffer.slice(100..130);

@@ -20,11 +20,10 @@ use crate::server::request::decode;
 use crate::util::{Panicked, guard};
 use crate::wire::{Frame, MethodName, Payload, Queue};
 
-/// The methods that clients can call on node streams, and how their calls are answered. The first one, without a name, stands for
-/// all that are not known.
+/// The table of methods available on node streams. The first entry has an empty name and handles unknown methods.
 ///
-/// A sorted list, shorter names first. Each request is looked up by a name that differs from the others mostly at its
-/// end, for which a binary search takes fewer instructions than the standard library's hash map.
+/// Entries are sorted by name length, then by name. A binary search in this order takes fewer instructions than hashing
+/// the name.
 #[derive(Clone)]
 pub(super) struct Methods(Vec<Callable>);
 
@@ -35,7 +34,7 @@ pub(super) struct Callable {
     name: String,
     pub(super) method: &'static MethodDescriptor,
     pub(super) answering: Arc<Answering>,
-    /// How long its handlers may take. `None`: no limit.
+    /// The handler timeout, if any.
     pub(super) timeout: Option<Duration>,
     pub(super) meter: HandlerMeter,
 }
@@ -53,7 +52,7 @@ impl Default for Methods {
 }
 
 impl Methods {
-    /// The index of all methods that are not known.
+    /// Index of the entry for unknown methods.
     pub(super) const UNKNOWN: usize = 0;
 
     /// Adds a method, or replaces the one with the same name.
@@ -76,7 +75,7 @@ impl Methods {
         }
     }
 
-    /// Measures the calls of each method.
+    /// Enables metrics for each method.
     pub(super) fn measure(&mut self, meter: &ServerMeter) {
         for callable in &mut self.0[Self::UNKNOWN + 1..] {
             callable.meter = meter.method(callable.method.full_name());
@@ -96,7 +95,7 @@ impl Methods {
         &self.0[index]
     }
 
-    /// How many methods are known.
+    /// Returns the number of registered methods.
     pub(super) fn len(&self) -> usize {
         self.0.len() - 1
     }
@@ -110,16 +109,16 @@ impl Methods {
     }
 }
 
-/// Handles the calls of one method on one stream, one after the other. Each handler has the memory of the one before.
+/// Reusable storage for one method's handler future, so that consecutive calls need no allocation.
 pub(crate) trait Handling: Send {
-    /// Begins to handle a call.
+    /// Decodes the request and creates the handler future.
     fn begin(self: Pin<&mut Self>, call: Call<'_>);
 
-    /// Runs the handler. Once it has returned, writes the last message to its caller into `reply`, if that gets one.
+    /// Polls the handler. On completion, encodes the call's final message, if any, into `reply`.
     fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>, reply: &mut Frame) -> Poll<()>;
 }
 
-/// Makes what handles the calls of one method on one stream.
+/// Factory for a method's [`HandlerSlot`].
 pub(crate) type Answering = dyn Fn() -> Pin<Box<dyn Handling>> + Send + Sync;
 
 /// A call on a node stream that is about to be handled.
@@ -127,23 +126,23 @@ pub(crate) struct Call<'a> {
     pub(crate) context: Context,
     pub(crate) request: Payload<'a>,
     pub(crate) framing: Framing,
-    /// How long the handler may take. `None`: no limit.
+    /// The handler timeout, if any.
     pub(crate) timeout: Option<Duration>,
     /// The server's interceptors, if it has any.
     pub(crate) interceptors: Option<&'a Interceptors>,
-    /// What the stream sends.
+    /// The stream's reply queue.
     pub(crate) queue: &'a Arc<Queue>,
 }
 
-/// What a handler returns, unless it panics.
+/// A handler's result, or its panic.
 pub(crate) type Outcome<R> = Result<Result<R, Status>, Panicked>;
 
 pin_project! {
-    /// Handles the calls of a method: `start` begins, and `last` writes what the caller gets for the outcome.
+    /// A [`HandlerSlot`] made of two closures: `start` creates the future, and `finish` encodes its result.
     struct MethodHandling<S, F, R, L> {
         start: S,
         last: L,
-        // Dropped when the handler ends: this value stays for the next call.
+        // Cleared when the handler finishes, because the slot outlives the call.
         #[pin]
         running: Option<Running<F, R>>,
         framing: Option<Framing>,
@@ -151,10 +150,10 @@ pin_project! {
     }
 }
 
-/// A running handler. On the right, it is within interceptors, or there is only an error to return.
+/// A handler future: stored inline, or boxed if there are interceptors or the request is invalid.
 type Running<F, R> = Either<F, BoxFuture<'static, Result<R, Status>>>;
 
-/// Answers the caller of a handler that takes too long.
+/// The state needed to fail a call when its handler times out.
 struct Limit {
     time: TimeLimit,
     context: Context,
@@ -201,7 +200,7 @@ where
         let (Some(framing), last) = (*this.framing, this.last) else {
             return Poll::Ready(());
         };
-        // Encoding may run the user's code, too, and needs the same guard.
+        // Encoding can run user code, so it can panic too.
         let polled = guard(|| {
             let Some(handler) = this.running.as_mut().as_pin_mut() else {
                 return Poll::Ready(());
@@ -217,7 +216,7 @@ where
         if polled.is_ready() {
             this.running.set(None);
             if this.limit.take().is_some_and(|limit| limit.time.is_over()) {
-                // The caller has been told.
+                // The timeout error was already sent.
                 reply.clear();
             }
             return Poll::Ready(());
@@ -227,7 +226,7 @@ where
             if !limit.context.is_abandoned()
                 && let Some(frame) = framing.failure(&status)
             {
-                // It is small, and has room.
+                // Small messages are exempt from the reply budget.
                 let _ = limit.queue.push_reply(&frame);
             }
         }
@@ -235,7 +234,7 @@ where
     }
 }
 
-/// Writes the reply to the caller, or why there is none.
+/// Encodes the reply or error of a unary call.
 pub(crate) fn reply(framing: Framing, outcome: Outcome<impl Message>, frame: &mut Frame) {
     let reply = outcome.unwrap_or_else(|it| Err(panicked(framing.method, &it)));
     if let Err(status) = reply.and_then(|reply| framing.reply(&reply, frame)) {
@@ -243,7 +242,7 @@ pub(crate) fn reply(framing: Framing, outcome: Outcome<impl Message>, frame: &mu
     }
 }
 
-/// Writes nothing to the caller, unless the request is rejected or its handler panics.
+/// Encodes the error of a one-way call that was rejected or panicked. Success has no reply.
 #[inline]
 pub(crate) fn no_reply(framing: Framing, outcome: Outcome<()>, frame: &mut Frame) {
     if let Err(status) = outcome.unwrap_or_else(|it| Err(panicked(framing.method, &it))) {
@@ -251,7 +250,7 @@ pub(crate) fn no_reply(framing: Framing, outcome: Outcome<()>, frame: &mut Frame
     }
 }
 
-/// Answers calls of `M` with one request. `last` writes the message to the caller.
+/// Returns the factory for a unary or one-way method. `finish` encodes the handler's result.
 pub(crate) fn with_one<M: Method, R, Fut>(
     handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
     last: impl Fn(Framing, Outcome<R>, &mut Frame) + Copy + Send + Sync + 'static,
@@ -278,7 +277,7 @@ where
     })
 }
 
-/// Answers calls with streams of replies.
+/// Returns the factory for a server-streaming method.
 pub(crate) fn with_many<M: Method, Fut>(
     handler: impl Fn(Context, M::Request, ReplySink<M::Reply>) -> Fut + Clone + Send + Sync + 'static,
 ) -> Arc<Answering>
@@ -301,7 +300,7 @@ where
             let handling = within::<M, (), _>(call.interceptors, call.context, request, handler);
             Running::Left(async move {
                 handling.await?;
-                // A failure of the sink is the call's outcome, whatever the handler returned.
+                // A sink error fails the call even if the handler returned `Ok`.
                 emptied.await
             })
         };
@@ -309,21 +308,21 @@ where
     })
 }
 
-/// Tells the caller that the call has failed.
+/// Encodes an error reply into `frame`.
 #[cold]
 fn fail(framing: Framing, status: &Status, frame: &mut Frame) {
     *frame = framing.failure(status).unwrap_or_default();
 }
 
-/// How much of an unknown method's name an error text shows, in bytes.
+/// Max length of an unknown method's name in an error message.
 const NAME_SHOWN: usize = 256;
 
-/// Refuses calls of unknown methods, which the interceptors see. In place of its request, such a call has the name of its
-/// method.
+/// Returns a slot that rejects unknown methods, after running the interceptors. It expects the method name as the
+/// payload.
 pub(crate) fn refusing() -> Pin<Box<dyn Handling>> {
     let start = |call: Call<'_>| {
         let name: Box<[u8]> = call.request.bytes().into();
-        // Bytes that are not UTF-8 take several times as many bytes in the text.
+        // Truncate first, because lossy conversion expands invalid UTF-8.
         let shown = String::from_utf8_lossy(name.get(..NAME_SHOWN).unwrap_or(&name)).into_owned();
         let refusal = Status::unimplemented(format!("there is no method {shown:?} here"));
         let interceptors = call.interceptors.cloned();
@@ -339,7 +338,7 @@ pub(crate) fn refusing() -> Pin<Box<dyn Handling>> {
     Box::pin(MethodHandling::new(start, last))
 }
 
-/// The name of a method with the slash that other names have.
+/// Converts `package.Service.Method` to `package.Service/Method`.
 fn slashed(name: String) -> String {
     match name.rsplit_once('.') {
         Some((service, method)) => format!("{service}/{method}"),

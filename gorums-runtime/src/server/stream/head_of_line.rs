@@ -1,4 +1,4 @@
-//! Tells who keeps its turn while requests wait behind it.
+//! Detects head-of-line blocking: a slow handler that holds up the requests behind it.
 
 use std::pin::Pin;
 use std::task;
@@ -9,39 +9,39 @@ use tokio::time::{Sleep, sleep};
 use crate::observe::telemetry;
 use crate::server::handler::Context;
 
-/// How often a stream is looked at on which requests wait. From the second look on, the client is told who keeps its turn.
+/// Time between checks while requests are queued. The client is notified from the second check on.
 const INTERVAL: Duration = Duration::from_millis(100);
 
-/// At which look a handler is reported that still keeps its turn: after a second.
+/// The check at which a blocking handler is logged, one second after the first.
 const REPORTED: u32 = 11;
 
-/// Watches the handler whose turn it is on a stream. If it waits for a peer whose own handler waits for a request
-/// behind it, neither ever ends.
+/// Monitor for the handler in a stream's dispatch slot. That handler deadlocks if it waits, through a peer, for a
+/// request queued behind it.
 #[derive(Debug, Default)]
 pub(super) struct HeldTurn {
-    /// When to look again, if requests wait.
+    /// Timer for the next check, while requests are queued.
     next: Option<Pin<Box<Sleep>>>,
-    /// How many looks have seen the handler while requests waited.
+    /// The number of checks that found the same handler blocking.
     seen: u32,
-    /// How many requests waited when the client was told last.
+    /// The backlog length when the client was last notified.
     told: usize,
 }
 
 impl HeldTurn {
-    /// Notes that another handler has the turn.
+    /// Resets the counters when a new handler starts.
     #[inline]
     pub(super) fn pass(&mut self) {
         (self.seen, self.told) = (0, 0);
     }
 
-    /// Whether the handler was reported because it has long had the turn while requests waited.
+    /// Returns whether the handler has blocked the stream long enough to be logged.
     #[inline]
     pub(super) fn is_reported(&self) -> bool {
         self.seen >= REPORTED
     }
 
-    /// Looks at the stream when its task is about to sleep, and wakes that task for the next look. Returns whether the
-    /// client is to be told that `holder`, if there is one, keeps the turn while that many requests are `waiting`.
+    /// Runs a check if one is due, and schedules the next. Returns whether to notify the client that `holder` blocks
+    /// `waiting` requests. Call this before the stream's task goes idle.
     #[inline]
     pub(super) fn look(
         &mut self,
@@ -59,13 +59,13 @@ impl HeldTurn {
             }
             (_, Some(holder)) => {
                 let next = self.next.insert(Box::pin(sleep(INTERVAL)));
-                // Registers the task.
+                // Registers the waker.
                 let _ = next.as_mut().poll(cx);
                 self.seen = self.seen.saturating_add(1);
                 if self.seen == REPORTED {
                     report(holder, waiting, cx);
                 }
-                // Once for all requests that wait, and again when others have come.
+                // Notify again only if the backlog has grown.
                 let tell = self.seen > 1 && waiting > self.told;
                 if tell {
                     self.told = waiting;
@@ -76,11 +76,12 @@ impl HeldTurn {
     }
 }
 
-/// Reports a handler that has had the turn for long.
+/// Logs a blocking handler, with a remedy.
 fn report(holder: &Context, waiting: usize, cx: &mut task::Context<'_>) {
-    let hint = match holder.poll_released(cx).is_ready() {
-        true => "all handlers that the client may have at once run: raise StreamLimits::handlers",
-        false => "call ctx.release() before the handler waits for others",
+    let hint = if holder.poll_released(cx).is_ready() {
+        "the client has reached its limit of concurrent handlers: raise StreamLimits::handlers"
+    } else {
+        "call ctx.release() before the handler waits for others"
     };
     let (caller, address) = (holder.peer(), holder.peer_address());
     telemetry::kept_turn(holder.method(), caller, address, waiting, hint);

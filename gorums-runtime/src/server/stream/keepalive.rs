@@ -1,4 +1,4 @@
-//! Messages that show a client that its stream is alive.
+//! Keepalive messages on an idle node stream.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -15,26 +15,26 @@ use crate::wire::{Head, KEEP_ALIVE};
 const SHORTEST: Duration = Duration::from_secs(1);
 const LONGEST: Duration = Duration::from_secs(60 * 60);
 
-/// Returns the interval that the server agrees to, given the client's header; `None` if that is malformed.
+/// Parses and clamps the interval that the client requests. Returns `None` if it is malformed.
 pub(super) fn interval(interval: &str) -> Option<Duration> {
     let asked = parse_grpc_timeout(interval)?;
     let whole = Duration::from_millis(u64::try_from(asked.as_millis()).unwrap_or(u64::MAX));
     Some(whole.clamp(SHORTEST, LONGEST))
 }
 
-/// Sends a message when the stream has been silent for an interval.
+/// A timer that yields a keepalive message when the stream has been idle for an interval.
 #[derive(Debug)]
 pub(super) struct KeepAlive {
     interval: Duration,
     message: Bytes,
     /// When the stream last sent something.
     sent: Instant,
-    /// Goes off when the next message may be due.
+    /// Expires when the next message may be due.
     alarm: Alarm,
 }
 
 impl KeepAlive {
-    /// Creates one that counts `interval`, of at most 1 h, from now on.
+    /// Starts the timer. `interval` must not exceed one hour.
     pub(super) fn new(interval: Duration) -> Result<Self, Status> {
         let head = Head {
             entry: Some((KEEP_ALIVE, "")),
@@ -55,12 +55,12 @@ impl KeepAlive {
         HeaderValue::try_from(millis).unwrap_or(HeaderValue::from_static("3600000m"))
     }
 
-    /// Notes that the stream has sent something.
+    /// Records that the stream sent a message.
     pub(super) fn note_sent(&mut self) {
         self.sent = Instant::now();
     }
 
-    /// Ready with a message once one is due.
+    /// Returns a keepalive message when one is due.
     pub(super) fn poll_message(&mut self, cx: &mut Context<'_>) -> Poll<Bytes> {
         loop {
             ready!(Pin::new(&mut self.alarm).poll(cx));

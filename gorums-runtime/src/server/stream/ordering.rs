@@ -1,4 +1,4 @@
-//! The clients that name themselves, and the order of their streams.
+//! Keeps a client's requests in order across its successive streams.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -10,19 +10,20 @@ use tonic::Status;
 
 use crate::util::Mutex;
 
-/// The name of a client: 128 random bits. It is a secret, because whoever knows it can end the client's streams.
+/// The 128 random bits of a `gorums-client` header. The value is secret, because it allows closing the client's
+/// streams.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct ClientName(pub(super) u128);
 
-/// Identifies a stream of a client that names itself.
+/// The identity of a named client's stream.
 #[derive(Clone, Copy)]
 pub(super) struct StreamName {
     pub(super) client: ClientName,
-    /// Rises from stream to stream.
+    /// Increases with each new stream of the client.
     pub(super) number: u64,
 }
 
-/// The clients that name themselves and have open streams, or handlers left from ended ones.
+/// The named clients that have an open stream, or a handler still running from a closed one.
 #[derive(Clone, Default)]
 pub(super) struct NamedClients(Arc<Mutex<HashMap<ClientName, Client>>>);
 
@@ -30,33 +31,33 @@ pub(super) struct NamedClients(Arc<Mutex<HashMap<ClientName, Client>>>);
 struct Client {
     /// The number of its newest stream.
     newest: Option<u64>,
-    /// The number of each stream that has a [`StreamPlace`], and the token that aborts it.
+    /// The number of each registered stream, and the token that aborts it.
     streams: Vec<(u64, CancellationToken)>,
     /// Held by the stream whose requests are being handled.
     line: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// A stream's place among those of its client. Dropping it gives the place up.
+/// A stream's entry in [`NamedClients`], removed on drop.
 pub(super) struct StreamPlace {
     clients: NamedClients,
     stream: StreamName,
     line: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// The right to handle requests, which one stream of a client has at a time.
+/// The right to start handlers. Only one of a client's streams holds it at a time.
 pub(super) struct Turn {
-    // Dropped in this order, so that the client is remembered while its line is held.
+    // Field order matters: the client's entry must outlive the lock guard.
     _line: OwnedMutexGuard<()>,
     _membership: Arc<StreamPlace>,
 }
 
 impl NamedClients {
-    /// Adds a stream and ends the client's older ones, unless this one `follows` them. A still newer stream will end this one
-    /// through `end`.
+    /// Registers a stream, and aborts the client's older streams unless `follows` is set. A newer stream aborts this
+    /// one by cancelling `end`.
     ///
     /// # Errors
     ///
-    /// If the client already has a stream that is as new or newer, which has overtaken this one.
+    /// If the client has already opened a stream with the same or a higher number.
     pub(super) fn enter(
         &self,
         stream: StreamName,
@@ -86,11 +87,7 @@ impl NamedClients {
 }
 
 impl StreamPlace {
-    /// Waits until no older stream of the client has the turn.
-    ///
-    /// # Cancel safety
-    ///
-    /// Dropping the future gives up the place in the line.
+    /// Waits until the client's older streams have released the ordering lock.
     pub(super) async fn turn(self: Arc<Self>) -> Turn {
         Turn {
             _line: Arc::clone(&self.line).lock_owned().await,
@@ -98,7 +95,7 @@ impl StreamPlace {
         }
     }
 
-    /// Whether the client has a newer stream.
+    /// Returns whether the client has opened a newer stream.
     pub(super) fn is_superseded(&self) -> bool {
         let clients = self.clients.0.lock();
         let client = clients.get(&self.stream.client);
@@ -141,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_ends_the_older_one_of_its_client_and_no_other() {
+    fn new_stream_aborts_only_older_streams_of_same_client() {
         let clients = NamedClients::default();
         let ends = [0; 3].map(|_| CancellationToken::new());
         let ended = || ends.each_ref().map(CancellationToken::is_cancelled);
@@ -158,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn streams_have_their_turns_one_after_the_other() {
+    fn streams_acquire_the_lock_in_order() {
         let clients = NamedClients::default();
         let [first, second, third] =
             [1, 2, 3].map(|number| enter(&clients, 1, number).expect("it is newer"));
@@ -174,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_is_forgotten_with_its_last_stream_and_the_last_turn_of_one() {
+    fn client_is_removed_with_its_last_stream_and_guard() {
         let clients = NamedClients::default();
         let first = enter(&clients, 1, 1).expect("it is the first");
         let turn = Arc::clone(&first)

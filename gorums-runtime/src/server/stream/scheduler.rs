@@ -22,20 +22,19 @@ use crate::server::limits::{Counted, StreamLimits};
 use crate::util::{Mutex, Panicked, guard};
 use crate::wire::{Frame, Queue};
 
-/// The unanswered requests of a stream.
+/// The queued requests and running handlers of one stream.
 #[derive(Default)]
 pub(super) struct Work {
-    /// The requests that wait for their turn.
     pub(super) backlog: Backlog,
-    /// The call whose turn it is.
+    /// The call in the dispatch slot. The next request waits until its handler returns or is released.
     current: Option<Begun>,
     held_turn: HeldTurn,
     pub(super) watch: Watch,
-    /// What handles it, and the index of its method. It stays for the next call, which usually is of the same method.
+    /// The current handler and its method index. Kept for the next call, which usually has the same method.
     handling: Option<(usize, Pin<Box<dyn Handling>>)>,
-    /// The memory for the replies.
+    /// Reusable buffer for encoding replies.
     reply: Frame,
-    /// The memory for the next call's context.
+    /// Reusable allocation for the next call's context.
     pub(super) spare_context: Option<Context>,
     released: ReleasedHandlers,
     /// An upper bound on `released.len()`. Handlers end on other threads, and the decisions to wait and to be woken
@@ -43,29 +42,29 @@ pub(super) struct Work {
     running: usize,
     /// Pending while an older stream of the client has requests to start. Requests wait in the backlog meanwhile.
     next_turn: Option<BoxFuture<'static, Turn>>,
-    /// The stream's turn among those of its client, if the client names itself.
+    /// Held while this stream may start handlers. Only named clients have one.
     turn: Option<Turn>,
     /// The index of the method that the last request called.
     pub(super) last_method: usize,
-    /// Whether the client sends no more requests, but may have to reply to calls of the server.
+    /// Whether the client has sent its last request. It may still reply to reverse calls.
     pub(super) is_last: bool,
     /// Whether the client has half-closed the stream.
     pub(super) closed: bool,
     /// Whether new requests are rejected. The stream is still read, for cancellations and replies to reverse calls.
     pub(super) is_rejecting: bool,
     pub(super) burst: HandlerBurst,
-    /// How many requests wait, as far as the metrics know.
+    /// The backlog length last reported to the metrics.
     pub(super) noted: usize,
 }
 
-/// A call whose handler has begun.
+/// A call whose handler has started.
 struct Begun {
     framing: Framing,
     context: Context,
 }
 
 impl Begun {
-    /// Polls the handler, which has long kept its turn. Calls of a member to itself learn of it: they may wait behind it.
+    /// Polls a handler that is blocking the stream, in a scope that lets its nested calls detect a self-deadlock.
     #[cold]
     fn poll_long<T>(&self, poll: impl FnOnce() -> T) -> T {
         match self.context.peer() {
@@ -78,11 +77,8 @@ impl Begun {
         }
     }
 
-    /// Sends the handler's last message to its caller, if there is one and the caller has not given up.
-    ///
-    /// # Errors
-    ///
-    /// If there is not even room to say that there is no room.
+    /// Enqueues the call's final message, unless it is empty or the call was cancelled. Fails if the queue cannot even
+    /// take an error reply.
     #[inline]
     fn answer(&self, answer: &Frame, queue: &Queue) -> Result<(), Status> {
         if answer.as_slice().is_empty() || self.context.is_abandoned() {
@@ -93,7 +89,7 @@ impl Begun {
 }
 
 impl Work {
-    /// No requests yet. Those that wait will be `counted` among those of the stream's peer.
+    /// Creates an idle scheduler whose backlog is charged to `reservation`.
     pub(super) fn new(limits: StreamLimits, counted: Counted) -> Self {
         Self {
             backlog: Backlog::new(limits, counted),
@@ -101,7 +97,7 @@ impl Work {
         }
     }
 
-    /// Starts no handler until `turn` completes.
+    /// Starts no handler until `ordering` completes.
     pub(super) fn wait_for_turn(&mut self, turn: BoxFuture<'static, Turn>) {
         self.next_turn = Some(turn);
     }
@@ -117,7 +113,7 @@ impl Work {
         }
     }
 
-    /// Gives a call of the method with this index its turn: its handler begins. If that panics, no call has the turn.
+    /// Starts `call` in the dispatch slot. `index` identifies its method. After a panic, the slot stays free.
     #[inline]
     pub(super) fn begin(
         &mut self,
@@ -139,7 +135,7 @@ impl Work {
         Ok(())
     }
 
-    /// Ready when the handler whose turn it is has returned or was released. What it returns is enqueued in `queue`.
+    /// Polls the handler in the dispatch slot, and enqueues its reply. Returns `Ready` when the slot becomes free.
     #[inline]
     pub(super) fn poll_handlers(
         &mut self,
@@ -150,9 +146,10 @@ impl Work {
             && let Some((_, handling)) = &mut self.handling
         {
             let (handling, answer) = (handling.as_mut(), &mut self.reply);
-            let polled = match self.held_turn.is_reported() {
-                false => handling.poll(cx, answer),
-                true => begun.poll_long(|| handling.poll(cx, answer)),
+            let polled = if self.held_turn.is_reported() {
+                begun.poll_long(|| handling.poll(cx, answer))
+            } else {
+                handling.poll(cx, answer)
             };
             self.watch.note(begun.context.method());
             if polled.is_ready() {
@@ -171,11 +168,8 @@ impl Work {
         Poll::Pending
     }
 
-    /// Ready when enough released handlers have ended for the stream to go on, if it waits for that.
-    ///
-    /// # Errors
-    ///
-    /// If there was no room for the answer of one, and not even to say so.
+    /// Returns `Ready` when enough released handlers have finished to unblock the stream. Fails if one of them could
+    /// not enqueue even an error reply.
     pub(super) fn poll_released(&self, cx: &task::Context<'_>) -> Poll<Result<(), Status>> {
         let current = usize::from(self.current.is_some());
         let most = self.backlog.most_handlers().saturating_sub(current);
@@ -187,8 +181,8 @@ impl Work {
         self.released.poll_fewer(awaited, cx)
     }
 
-    /// Looks, when the stream cannot go on, whether a handler keeps its turn for long while requests wait. Returns the call
-    /// of a handler that the client is to be told of, and the limit on handlers if it was released and waits only for that.
+    /// Checks for head-of-line blocking. If the client should be notified, returns the blocking call's number and
+    /// method, and the handler limit if that is the cause.
     #[inline]
     pub(super) fn watch_turn(
         &mut self,
@@ -204,7 +198,7 @@ impl Work {
         Some((begun.framing.number, begun.context.method(), limit))
     }
 
-    /// Whether another request may begin.
+    /// Returns whether another handler may start.
     #[inline]
     pub(super) fn has_turn(&self) -> bool {
         self.current.is_none()
@@ -212,7 +206,7 @@ impl Work {
             && self.running < self.backlog.most_handlers()
     }
 
-    /// Whether all requests are handled and no more can come.
+    /// Returns whether all requests are handled and no more will be accepted.
     #[inline]
     pub(super) fn is_done(&self) -> bool {
         (self.closed || self.is_rejecting)
@@ -221,7 +215,7 @@ impl Work {
             && self.running == 0
     }
 
-    /// Lets the client's next stream have its turn, once this one has no more requests to begin.
+    /// Releases the ordering lock to the client's next stream, if this one has no more requests to start.
     #[inline]
     pub(super) fn pass_turn(&mut self) {
         let is_last = self.closed || self.is_last || self.is_rejecting;
@@ -230,7 +224,7 @@ impl Work {
         }
     }
 
-    /// Lets the handler whose turn it is run concurrently with the next ones.
+    /// Moves the current handler to its own task, which frees the dispatch slot.
     fn release(&mut self, queue: &Arc<Queue>) {
         if let (Some(begun), Some((_, handling))) = (self.current.take(), self.handling.take()) {
             let (number, queue) = (begun.framing.number, Arc::clone(queue));
@@ -253,7 +247,7 @@ impl Work {
         self.backlog.withdraw(number);
     }
 
-    /// Cancels the contexts of all running handlers, and drops the requests that wait.
+    /// Cancels the contexts of all running handlers, and drops the backlog.
     pub(super) fn cancel_all(&mut self) {
         (self.backlog, self.next_turn) = Default::default();
         self.released.cancel_all();
@@ -272,14 +266,15 @@ impl Work {
     }
 }
 
-/// Runs a handler of `method` to its end. Returns the last message to its caller.
+/// Runs a handler to completion, and returns the call's final message.
 async fn run(mut handling: Pin<Box<dyn Handling>>, method: &MethodDescriptor) -> Frame {
     let mut answer = Frame::default();
     poll_fn(|cx| watched(method, || handling.as_mut().poll(cx, &mut answer))).await;
     answer
 }
 
-/// Lets a handler run to its end. The client's next stream gets its turn as soon as the next request would have.
+/// Runs the current handler of a closed stream to completion. Holds `ordering` until the handler returns or is
+/// released.
 async fn finish(handling: Pin<Box<dyn Handling>>, context: Context, turn: Option<Turn>) {
     let released = poll_fn(|cx| context.poll_released(cx));
     let mut handling = pin!(run(handling, context.method()));
@@ -289,47 +284,46 @@ async fn finish(handling: Pin<Box<dyn Handling>>, context: Context, turn: Option
         () = released => {}
     }
     drop(turn);
-    // Nobody waits for its outcome.
+    // The stream is closed, so the reply is discarded.
     handling.await;
 }
 
-/// A stream's released handlers, which run concurrently, each in a task of its own. The stream is not woken for each that ends.
+/// A stream's released handlers, each in its own task. They wake the stream only when it is waiting for them.
 #[derive(Default)]
 struct ReleasedHandlers(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
-    /// How many run. It changes with the lock only. One whose answer had no room counts until the stream has seen that, and so
-    /// does not end as if all were well.
+    /// The number of running handlers, modified only under the lock. A handler that failed to reply counts until the
+    /// stream has seen the failure, so that the stream cannot end with OK.
     running: AtomicUsize,
     state: Mutex<State>,
 }
 
 #[derive(Default)]
 struct State {
-    /// The contexts of those that can still be cancelled.
+    /// The contexts of the handlers that are not cancelled yet.
     contexts: BTreeMap<HandlerId, Context>,
     next: u64,
-    /// Why the stream has to end, if the answer of one had no room.
+    /// The error that ends the stream, if a handler could not enqueue its reply.
     failure: Option<Status>,
     stream: Option<Waker>,
-    /// The stream is woken once fewer than so many run.
+    /// The stream is woken when fewer than this many handlers are running.
     awaited: usize,
 }
 
-/// The number of a handler's call, and that of the handler itself: the client chooses the former, and may use it twice at once.
+/// A call number and a unique sequence number. The client chooses call numbers, so they may repeat.
 type HandlerId = (u64, u64);
 
-/// A released handler, for as long as it runs.
+/// Guard that counts a released handler as running.
 struct ReleasedHandler {
     shared: Arc<Shared>,
     id: HandlerId,
-    /// How its answer was sent. `None`: not yet.
+    /// The result of enqueueing the reply, once the handler has finished.
     sent: Option<Result<(), Status>>,
 }
 
 impl ReleasedHandlers {
-    /// How many run.
     #[inline]
     fn len(&self) -> usize {
         self.0.running.load(Ordering::Acquire)
@@ -370,11 +364,8 @@ impl ReleasedHandlers {
         contexts.values().for_each(Context::abandon);
     }
 
-    /// Ready once fewer than `most` run, of which there were as many. With 0 it waits only for a failure.
-    ///
-    /// # Errors
-    ///
-    /// If there was no room for the answer of one.
+    /// Returns `Ready` when fewer than `max` handlers are running, or with an error when one could not enqueue its
+    /// reply. With a `max` of 0, it waits only for an error.
     fn poll_fewer(&self, most: usize, cx: &task::Context<'_>) -> Poll<Result<(), Status>> {
         let mut state = self.0.state.lock();
         if let Some(failure) = state.failure.take() {
@@ -394,7 +385,7 @@ impl ReleasedHandlers {
 }
 
 impl ReleasedHandler {
-    /// Notes how its answer was sent.
+    /// Finishes the handler with the result of enqueueing its reply.
     fn end(mut self, sent: Result<(), Status>) {
         self.sent = Some(sent);
     }
@@ -407,7 +398,7 @@ impl Drop for ReleasedHandler {
             None if std::thread::panicking() => {
                 Some(Status::internal("a handler's reply panicked"))
             }
-            // The runtime is ending.
+            // The runtime is shutting down.
             None => None,
         };
         let mut state = self.shared.state.lock();
@@ -423,7 +414,7 @@ impl Drop for ReleasedHandler {
         };
         let stream = state.stream.take_if(|_| is_awaited);
         drop(state);
-        // Dropped without the lock: it may have the last handle to what interceptors attached.
+        // Dropped outside the lock, because request extensions may have user-defined destructors.
         drop(context);
         if let Some(stream) = stream {
             stream.wake();
@@ -464,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_is_woken_only_once_as_few_handlers_run_as_it_waits_for() {
+    fn stream_is_woken_only_below_awaited_handler_count() {
         let (handlers, woken) = (ReleasedHandlers::default(), Arc::<Woken>::default());
         let waker = Waker::from(Arc::clone(&woken));
         let cx = task::Context::from_waker(&waker);
@@ -481,7 +472,7 @@ mod tests {
     }
 
     #[test]
-    fn a_handler_whose_answer_had_no_room_counts_until_the_stream_has_seen_that() {
+    fn failed_handler_counts_until_stream_sees_the_failure() {
         let handlers = ReleasedHandlers::default();
         add(&handlers, 1).end(Err(Status::resource_exhausted("no room")));
         assert_eq!(handlers.len(), 1);

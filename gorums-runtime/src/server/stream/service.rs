@@ -1,7 +1,6 @@
 //! The gRPC service that accepts node streams.
 
 use std::convert::Infallible;
-use std::fmt;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
@@ -33,24 +32,25 @@ use crate::server::handler::Terms;
 use crate::server::limits::Peers;
 use crate::server::limits::{Counted, RefusedStreams};
 use crate::server::peer::{Caller, Claim, Clients, Member, Peer, Process, Retired, address};
+use crate::util::debug_fields;
 use crate::wire::{
     ACCEPTED, CLIENT, Capacity, CarryingBody, EXTENSIONS, FOLLOWS, KEEP_ALIVE, Messages, PATH,
     Queue, QueueBody, ReverseBody, SERVICE, STREAM,
 };
 
-/// Serves the methods of replicas on node streams.
+/// The gRPC service that serves replica methods on node streams.
 #[derive(Clone, Default)]
 pub(crate) struct NodeStreams {
     methods: Arc<Methods>,
-    /// What the streams have in common with plain gRPC calls.
+    /// State shared with plain gRPC calls.
     pub(crate) terms: Terms,
     named: NamedClients,
-    /// What metrics read of the peers, for as long as this lives.
+    /// Keeps the metrics source alive; the registry holds only a weak reference.
     #[cfg(feature = "metrics")]
     measured: Option<Arc<Peers>>,
     /// The clients that accept calls, if the server calls any.
     pub(crate) clients: Option<Clients>,
-    /// Cancelling this token ends the streams. They finish the requests that have begun and take no others.
+    /// Cancelling this token drains the streams: they finish their running handlers and reject other requests.
     pub(crate) stop: CancellationToken,
     /// Tracks the streams until their last reply has been sent.
     open: Arc<TaskTracker>,
@@ -67,7 +67,6 @@ struct SessionHandle {
 }
 
 impl NodeStreams {
-    /// Adds a method.
     pub(crate) fn add(
         &mut self,
         method: &'static MethodDescriptor,
@@ -77,13 +76,13 @@ impl NodeStreams {
         Arc::make_mut(&mut self.methods).insert(method, answering, timeout);
     }
 
-    /// Whether there are no methods.
+    /// Returns whether no method is registered.
     pub(crate) fn is_empty(&self) -> bool {
         self.methods.len() == 0
     }
 
-    /// Returns a copy for one server, with clients of its own: a client may have a stream to each of several servers of
-    /// the same replicas.
+    /// Gives the service its own client table, because one client may have streams to several servers that share a
+    /// router.
     pub(crate) fn of_one_server(self) -> Self {
         let mut server = Self {
             named: NamedClients::default(),
@@ -96,7 +95,7 @@ impl NodeStreams {
         server
     }
 
-    /// Measures the calls, the streams and the peers.
+    /// Enables metrics for calls, streams and unread replies.
     #[cfg(feature = "metrics")]
     pub(crate) fn measure(&mut self, metrics: &Metrics) {
         self.terms.meter = ServerMeter::new(metrics);
@@ -114,9 +113,10 @@ impl NodeStreams {
         let identity = members.identify(&head.headers, &mut head.extensions)?;
         let mut headers = MetadataMap::from_headers(head.headers);
         let opening = Opening::take(&mut headers)?;
-        // Cancelled when HTTP/2 has dropped the stream. The server may be done with its client, which is `gone`, before that.
+        // `ended` is cancelled when HTTP/2 drops the stream. `gone` can be cancelled earlier, to abort only the
+        // session.
         let ended = CancellationToken::new();
-        // Before `admit` counts the peer's streams: this ends the client's older stream, which then leaves room.
+        // Register before `admit` counts the streams, so that a client at its limit still aborts its older stream.
         let gone = ended.child_token();
         let membership = opening
             .name
@@ -294,40 +294,32 @@ impl tower::Service<http::Request<Body>> for NodeStreams {
     }
 }
 
-impl fmt::Debug for NodeStreams {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("NodeStreams")
-            .field("methods", &self.methods.len())
-            .field("limits", &self.terms.limits)
-            .finish_non_exhaustive()
-    }
-}
+debug_fields!(NodeStreams, |it| {
+    methods: it.methods.len(),
+    limits: it.terms.limits,
+});
 
-/// What the headers of a stream's request say.
+/// The parsed request headers of a node stream.
 struct Opening {
     /// Whether the client accepts calls from the server.
     accepts_calls: bool,
-    /// Whether the client understands the extensions of the protocol.
+    /// Whether the client supports the protocol extensions.
     extended: bool,
     /// The stream's name, if the client gave one.
     name: Option<StreamName>,
-    /// Whether the client's older stream ends by itself.
+    /// Whether the client's previous stream is draining, and must not be aborted.
     follows: bool,
-    /// The interval at which the client wants messages.
+    /// The keepalive interval that the client requests.
     keep_alive: Option<Duration>,
 }
 
 impl Opening {
-    /// Reads the headers. Removes those that name the client: a handler that forwards its metadata must not disclose
-    /// them.
-    ///
-    /// # Errors
-    ///
-    /// If a header is malformed.
+    /// Parses the headers, and removes the client's secret name so that a handler cannot leak it by forwarding
+    /// metadata.
     fn take(headers: &mut MetadataMap) -> Result<Self, Status> {
         let node_id = claimed_id(headers.as_ref())?;
         let client = header(headers, CLIENT, "32 lower-case hex digits", client_name)?;
-        // Without a name, the header is that of Gorums (2026), whose streams have names of another form.
+        // Gorums after v0.11.0 sends `gorums-stream` in another format, without `gorums-client`.
         let stream = match client {
             Some(_) => header(
                 headers,
@@ -357,7 +349,7 @@ impl Opening {
     }
 }
 
-/// Reads a header with `read`, if the request has it.
+/// Parses an optional header with `read`. `expected` describes the format for the error message.
 fn header<T>(
     headers: &MetadataMap,
     name: &'static str,
@@ -369,7 +361,7 @@ fn header<T>(
     };
     let value = value.to_str().unwrap_or("not ASCII");
     read(value).map(Some).ok_or_else(|| {
-        // A status has room for little more.
+        // Truncated, because the size of a status is limited.
         let beginning: String = value.chars().take(64).collect();
         Status::invalid_argument(format!(
             "the header {name} is {beginning:?}; give {expected}, or leave it out"
@@ -390,7 +382,7 @@ fn stream_number(number: &str) -> Option<u64> {
     digits.then(|| number.parse().ok()).flatten()
 }
 
-/// The streams of a server.
+/// Reports the number of open streams.
 #[cfg(feature = "metrics")]
 impl Source for TaskTracker {
     fn sample(&self, samples: &mut Samples) {
@@ -398,7 +390,7 @@ impl Source for TaskTracker {
     }
 }
 
-/// The peers of all servers that share their limits.
+/// Reports the total size of unread replies.
 #[cfg(feature = "metrics")]
 impl Source for Peers {
     fn sample(&self, samples: &mut Samples) {

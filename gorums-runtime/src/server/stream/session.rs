@@ -27,11 +27,11 @@ use crate::wire::{
     MethodName, Payload, Queue, Received, StreamMessage,
 };
 
-/// How many steps a stream makes before it yields to other tasks. Most requests take two.
+/// Max steps before the session yields to other tasks. Most requests take two.
 const STEPS: u32 = 256;
 
-/// Handles the requests of one node stream in the order of their arrival. The next request begins when the handler
-/// before has returned or called `release`.
+/// The task that handles one node stream's requests in arrival order. The next handler starts when the previous one has
+/// returned or called `release`.
 pub(super) struct Session {
     pub(super) methods: Arc<Methods>,
     pub(super) terms: Terms,
@@ -39,11 +39,11 @@ pub(super) struct Session {
     pub(super) extended: bool,
     /// Whether the client accepts calls from the server.
     pub(super) accepts_calls: bool,
-    /// The stream's place among those of its client, if the client names itself.
+    /// The stream's entry among its client's streams, if the client is named.
     pub(super) membership: Option<Arc<StreamPlace>>,
-    /// The client as a node, if it accepts calls and the server makes any.
+    /// The node for reverse calls, if both ends have enabled them.
     pub(super) client: Option<ConnectedClient>,
-    /// The stream's claim to be that of the node whose id the client says, if it says one.
+    /// The stream's entry in the id registry, if the client claims a node id.
     pub(super) claim: Option<Claim>,
     pub(super) queue: Arc<Queue>,
     pub(super) outlet: Arc<Outlet>,
@@ -55,11 +55,11 @@ pub(super) struct Session {
     pub(super) retired: Retired,
 }
 
-/// Why a stream stops working on its requests, for now or for good.
+/// The reason why the session's poll loop returned.
 enum Pause {
     /// The stream accepts no more requests, and all accepted ones are handled.
     Done,
-    /// Other tasks get their turn.
+    /// The step budget is used up.
     Yield,
     /// The server shuts down.
     Stopped,
@@ -70,7 +70,7 @@ enum Pause {
 }
 
 impl Session {
-    /// Handles the requests until the stream ends. Those that wait are `counted` among those of all streams of the peer.
+    /// Handles requests until the stream ends. The backlog is charged to `reservation`.
     pub(super) async fn run(self, mut requests: Messages, counted: Counted) {
         let mut work = Work::new(self.terms.limits, counted);
         // If something panics, the client still learns that its stream has ended.
@@ -80,13 +80,13 @@ impl Session {
             Err(Status::internal(format!("the stream panicked: {message}")))
         });
         self.terms.meter.note_waiting(&mut work.noted, 0);
-        // Handlers that still run have no caller.
+        // Running handlers can no longer reply.
         work.cancel_all();
         if let Err(status) = outcome {
             let is_unread = matches!(status.code(), Code::ResourceExhausted | Code::Aborted);
             self.outlet.end(status.clone());
             if is_unread {
-                // The client does not read, or has abandoned the stream: its replies would be kept for ever.
+                // The client has stalled or abandoned the stream, so it would never read the queued replies.
                 self.queue.fail(&status);
             }
         }
@@ -96,11 +96,7 @@ impl Session {
         work.join().await;
     }
 
-    /// Reads requests and runs their handlers until there are no more.
-    ///
-    /// # Errors
-    ///
-    /// Why the stream ends before the client ends it.
+    /// Reads requests and runs their handlers. Returns the stream's final status.
     async fn serve(&self, requests: &mut Messages, work: &mut Work) -> Result<(), Status> {
         if let Some(membership) = &self.membership {
             work.wait_for_turn(Arc::clone(membership).turn().boxed());
@@ -156,7 +152,7 @@ impl Session {
         }
     }
 
-    /// Tells the client that its call `number` of `method` keeps its other calls waiting, or the `limit` on handlers does.
+    /// Notifies the client that its call `number`, or the handler `limit`, is blocking its other calls.
     fn tell_who_has_the_turn(&self, number: u64, method: &MethodDescriptor, limit: Option<usize>) {
         if !self.extended {
             return;
@@ -167,18 +163,18 @@ impl Session {
             None => format!("{number} {method}"),
         };
         let head = Head {
-            // For the end that makes the calls.
+            // The direction bit routes the notice to the calling side.
             number: number & FROM_SERVER,
             entry: Some((HELD_TURN, &value)),
             ..Head::default()
         };
-        // The calls go on, whether the client is told or not.
+        // The notice is best effort.
         if let Ok(frame) = head.alone() {
             let _ = self.queue.push_reply(&frame);
         }
     }
 
-    /// Waits for an end from outside. The flags exclude the events that have already happened.
+    /// Waits for a disconnect, shutdown or GOAWAY timeout. The flags exclude events that have already happened.
     async fn next_end(&self, may_stop: bool, may_retire: bool) -> Pause {
         tokio::select! {
             biased;
@@ -204,16 +200,16 @@ impl Session {
         })
     }
 
-    /// Why the client no longer waits for the stream.
+    /// Returns the reason why the session was aborted.
     fn gone(&self) -> Status {
         if self.is_superseded() {
-            return Status::aborted("a newer stream of the same client has taken this one's place");
+            return Status::aborted("a newer stream of the same client has replaced this stream");
         }
         let ended = self.claim.as_ref().and_then(Claim::end);
         ended.unwrap_or_else(|| Status::cancelled("the client has disconnected"))
     }
 
-    /// Advances the handlers and reads requests, until there is nothing to do or others have to get their turn.
+    /// Polls handlers and reads requests until the session is idle or must yield.
     fn poll(
         &self,
         requests: &mut Messages,
@@ -228,7 +224,7 @@ impl Session {
         }
     }
 
-    /// Does so for up to `STEPS` steps, and does not look whether released handlers have ended.
+    /// Runs up to [`MAX_STEPS`] steps, without waiting for released handlers.
     fn step(
         &self,
         requests: &mut Messages,
@@ -241,10 +237,11 @@ impl Session {
             if let Poll::Ready(outcome) = work.poll_handlers(&self.queue, cx) {
                 outcome?;
             } else if self.queue.poll_room(cx).is_pending() {
-                // Back-pressure: a client that does not read its replies has to wait with its requests.
-                return match work.is_done() {
-                    true => Poll::Ready(Ok(Pause::Done)),
-                    false => Poll::Pending,
+                // Backpressure: a client that does not read its replies cannot start more handlers.
+                return if work.is_done() {
+                    Poll::Ready(Ok(Pause::Done))
+                } else {
+                    Poll::Pending
                 };
             } else if work.has_turn()
                 && let Some(waiting) = work.backlog.pop()
@@ -269,7 +266,7 @@ impl Session {
         Poll::Ready(Ok(Pause::Yield))
     }
 
-    /// Refuses the requests that wait when the server shuts down.
+    /// Rejects the queued requests at shutdown.
     fn refuse(&self, mut backlog: Backlog) -> Result<(), Status> {
         let status = self.rejection();
         while let Some(Waiting {
@@ -285,14 +282,14 @@ impl Session {
         Ok(())
     }
 
-    /// Acts on one message from the client, which arrived when the time was `came`.
+    /// Dispatches one message from the client.
     fn sort(&self, received: Received<'_>, came: Instant, work: &mut Work) -> Result<(), Status> {
         match received {
             Received::Message(message) if self.is_note(&message, CANCEL) => {
                 work.cancel(message.number())
             }
             Received::Message(message) if self.is_reply(&message) => {
-                // Otherwise no call of the server waits for it.
+                // Without a client node, the server has made no calls, so the reply is ignored.
                 if let Some(client) = &self.client {
                     client.deliver(message);
                 }
@@ -319,17 +316,17 @@ impl Session {
         Ok(())
     }
 
-    /// Whether a message is no request, but has an entry with this key for the server itself.
+    /// Returns whether `message` is the control message `key`.
     fn is_note(&self, message: &StreamMessage<'_>, key: &str) -> bool {
         self.extended && message.method().is_empty() && message.has(key)
     }
 
-    /// Whether a message answers a call of the server.
+    /// Returns whether `message` is a reply to a reverse call.
     fn is_reply(&self, message: &StreamMessage<'_>) -> bool {
         self.accepts_calls && message.number() & FROM_SERVER != 0
     }
 
-    /// Begins to handle a request, or puts it into the backlog.
+    /// Starts a request's handler, or adds the request to the backlog.
     fn take(
         &self,
         message: StreamMessage<'_>,
@@ -351,11 +348,11 @@ impl Session {
         let method = self.methods.index(name, work.last_method);
         work.last_method = method;
         let payload = match method {
-            // What refuses the call needs nothing else of it.
+            // The handler for unknown methods needs only the name.
             Methods::UNKNOWN => Payload::copied(name),
             _ => message.payload(),
         };
-        // Whether the client may have handlers that wait for this server.
+        // Only a client that serves calls can make nested calls.
         let serves_calls = self.extended && (self.accepts_calls || self.peer.is_member());
         let request = Request {
             number: message.number(),
@@ -372,7 +369,7 @@ impl Session {
         Ok(())
     }
 
-    /// Begins to handle a request whose turn it is.
+    /// Starts a request's handler in the free dispatch slot.
     fn begin(&self, request: Request, payload: Payload<'_>, work: &mut Work) -> Result<(), Status> {
         let Callable {
             method,

@@ -392,7 +392,7 @@ async fn credentials_must_prove_the_local_id() {
         );
         let refused = builder().tls(lacking).bind().await;
         let error = refused.expect_err("too little for a system");
-        let text = "members of a system need a certificate and authorities: ";
+        let text = "members of a system need a certificate and a CA: ";
         assert!(error.to_string().starts_with(text), "{error}");
     }
 
