@@ -1,30 +1,21 @@
-//! Bounds how long, and how many, responses to plain gRPC calls wait for their clients.
+//! Applies the reply budget and the stall timeout to plain gRPC responses.
 
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 
 use bytes::Bytes;
-use futures::task::noop_waker_ref;
-use http::HeaderMap;
 use http_body::{Body as _, Frame};
 use smallvec::{SmallVec, smallvec};
 use tonic::Status;
 use tonic::body::Body;
 
 use crate::server::handler::{Terms, no_room};
-use crate::server::limits::{Counted, Progress, Visit, next_piece};
-use crate::util::{AbortOnDrop, Mutex};
+use crate::server::limits::{
+    ChunkedBody, Counted, MAX_UNCHUNKED_BYTES, PolledFrame, ResponseSource, Visit, trailers,
+};
 
-/// Responses of up to this many bytes are not counted, because the number of calls in flight bounds them.
-const SMALL: usize = 16 * 1024;
-
-/// The most bytes that HTTP/2 gets at once. It keeps them until the client's window lets them through, even if the
-/// response was dropped: 128 MiB for all calls that a connection may have in flight.
-const PIECE: usize = 32 * 1024;
-
-/// Wraps the response to a plain gRPC call so that it ends if its client does not take it, and counts its unread bytes.
+/// Charges `response` to the client's reply budget, and aborts it if the client stalls.
 pub(crate) fn pace(
     terms: &Terms,
     peer: Option<SocketAddr>,
@@ -34,78 +25,66 @@ pub(crate) fn pace(
         return response;
     }
     let (head, mut body) = response.into_parts();
-    // Most responses are small and ready. They are encoded here, before HTTP/2 asks for them; the others are polled
-    // again.
-    let mut cx = Context::from_waker(noop_waker_ref());
-    let mut ahead = Ahead::new();
-    while ahead.len() < 2
-        && let Poll::Ready(Some(frame)) = Pin::new(&mut body).poll_frame(&mut cx)
-    {
-        ahead.push(frame);
-    }
-    let bytes = ahead.iter().map(data_len).sum();
-    let is_whole = ahead
-        .iter()
-        .any(|frame| !matches!(frame, Ok(it) if it.is_data()));
-    if is_whole && bytes <= SMALL {
-        return http::Response::from_parts(head, Body::new(Whole(ahead)));
+    let prefetched = Prefetched::from_body(&mut body);
+    let bytes = prefetched.data_len();
+    // Most responses are small and complete. The limit on concurrent calls bounds their memory.
+    if prefetched.is_complete() && bytes <= MAX_UNCHUNKED_BYTES {
+        return http::Response::from_parts(head, Body::new(prefetched));
     }
     let visit = terms.peers.visit(peer, &terms.limits);
-    if !visit.unread.has_room(bytes, false) {
+    let budget = visit.unread.clone();
+    if !budget.has_room(bytes, false) {
         return no_room().into_http();
     }
-    let shared = Arc::new(Shared {
-        progress: Progress::default(),
-        state: Mutex::new(PacedState {
-            body,
-            ahead,
-            rest: Bytes::new(),
-            counted: Counted::new(&visit.unread, bytes),
-            _visit: visit,
-        }),
-    });
-    shared.progress.asked(true);
-    let (stalling, timeout) = (Arc::clone(&shared), terms.limits.stall_timeout);
-    let stalled = tokio::spawn(async move {
-        stalling.progress.stalled(timeout).await;
-        let status = Status::resource_exhausted(format!(
-            "the client has not read the response for {timeout:?}"
-        ));
-        stalling.state.lock().fail(&status);
-    });
-    let body = Paced {
-        shared,
-        _stalled: AbortOnDrop(stalled.abort_handle()),
+    let source = GrpcResponse {
+        prefetched,
+        counted: Counted::new(&budget, bytes),
+        body,
+        visit,
     };
+    let body = ChunkedBody::new(source, &budget, terms.limits.stall_timeout);
     http::Response::from_parts(head, Body::new(body))
 }
 
-/// The frames that a body returned when it was first polled: its beginning, and perhaps its end.
-type Ahead = SmallVec<[Result<Frame<Bytes>, Status>; 2]>;
+/// The first frames of a response, polled early to learn its size.
+struct Prefetched(SmallVec<[Result<Frame<Bytes>, Status>; 2]>);
 
-fn pop(ahead: &mut Ahead) -> Option<Result<Frame<Bytes>, Status>> {
-    (!ahead.is_empty()).then(|| ahead.remove(0))
-}
+impl Prefetched {
+    fn from_body(body: &mut Body) -> Self {
+        // No wake-up is lost, because HTTP/2 polls a pending body again.
+        let mut cx = Context::from_waker(Waker::noop());
+        let mut frames = SmallVec::new();
+        while frames.len() < frames.inline_size()
+            && let Poll::Ready(Some(frame)) = Pin::new(&mut *body).poll_frame(&mut cx)
+        {
+            frames.push(frame);
+        }
+        Self(frames)
+    }
 
-fn data_len(frame: &Result<Frame<Bytes>, Status>) -> usize {
-    match frame {
-        Ok(frame) => frame.data_ref().map_or(0, Bytes::len),
-        Err(_) => 0,
+    fn is_complete(&self) -> bool {
+        !self
+            .0
+            .iter()
+            .all(|frame| frame.as_ref().is_ok_and(Frame::is_data))
+    }
+
+    fn data_len(&self) -> usize {
+        let data = self.0.iter().flatten().filter_map(Frame::data_ref);
+        data.map(Bytes::len).sum()
+    }
+
+    fn pop(&mut self) -> Option<Result<Frame<Bytes>, Status>> {
+        (!self.0.is_empty()).then(|| self.0.remove(0))
     }
 }
 
-/// A small response that is complete.
-struct Whole(Ahead);
-
-impl http_body::Body for Whole {
+impl http_body::Body for Prefetched {
     type Data = Bytes;
     type Error = Status;
 
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        Poll::Ready(pop(&mut self.0))
+    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> PolledFrame {
+        Poll::Ready(self.pop())
     }
 
     fn is_end_stream(&self) -> bool {
@@ -113,81 +92,40 @@ impl http_body::Body for Whole {
     }
 }
 
-/// A response that is large or incomplete.
-struct Paced {
-    shared: Arc<Shared>,
-    /// Waits until the client does not take it.
-    _stalled: AbortOnDrop,
-}
-
-struct Shared {
-    progress: Progress,
-    state: Mutex<PacedState>,
-}
-
-struct PacedState {
-    body: Body,
-    /// The frames that come before the rest of the body.
-    ahead: Ahead,
-    /// The rest of a large frame that HTTP/2 has not got yet.
-    rest: Bytes,
-    /// What is left here of the frames.
+/// A large or streaming response.
+struct GrpcResponse {
+    prefetched: Prefetched,
+    /// Charges `prefetched` to the reply budget.
     counted: Counted,
-    _visit: Visit,
+    body: Body,
+    visit: Visit,
 }
 
-impl PacedState {
-    /// Drops the rest of the response, and ends it with `status`.
-    fn fail(&mut self, status: &Status) {
+impl ResponseSource for GrpcResponse {
+    /// With 4096 concurrent calls, HTTP/2 holds at most 128 MiB per connection.
+    const MAX_CHUNK_BYTES: usize = 32 * 1024;
+
+    fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
+        if let Some(frame) = self.prefetched.pop() {
+            self.counted.set(self.prefetched.data_len());
+            return Poll::Ready(Some(frame));
+        }
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)?);
+        let len = frame
+            .as_ref()
+            .and_then(Frame::data_ref)
+            .map_or(0, Bytes::len);
+        let unsent = len.saturating_sub(Self::MAX_CHUNK_BYTES);
+        if unsent > 0 && !self.visit.unread.has_room(unsent, false) {
+            self.abort(no_room());
+            return Poll::Ready(self.prefetched.pop());
+        }
+        Poll::Ready(frame.map(Ok))
+    }
+
+    fn abort(&mut self, status: Status) {
         self.body = Body::empty();
-        self.rest = Bytes::new();
+        self.prefetched = Prefetched(smallvec![Ok(trailers(&status))]);
         self.counted.set(0);
-        let mut trailers = HeaderMap::new();
-        let added = status.add_header(&mut trailers);
-        self.ahead = smallvec![added.map(|()| Frame::trailers(trailers))];
-    }
-
-    fn poll_frame(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        if self.rest.is_empty() {
-            let next = match pop(&mut self.ahead) {
-                Some(frame) => Some(frame),
-                None => ready!(Pin::new(&mut self.body).poll_frame(cx)),
-            };
-            match next {
-                Some(Ok(frame)) => match frame.into_data() {
-                    Ok(data) if data.len() <= SMALL => return self.give(data),
-                    Ok(data) => self.rest = data,
-                    Err(frame) => return Poll::Ready(Some(Ok(frame))),
-                },
-                end => return Poll::Ready(end),
-            }
-        }
-        let piece = next_piece(&mut self.rest, PIECE);
-        self.give(piece)
-    }
-
-    /// Returns `piece` to HTTP/2, if the peer's account has room for the bytes left here.
-    fn give(&mut self, piece: Bytes) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let left = self.rest.len() + self.ahead.iter().map(data_len).sum::<usize>();
-        if !self.counted.may_be(left) {
-            self.fail(&no_room());
-            return Poll::Ready(pop(&mut self.ahead));
-        }
-        self.counted.set(left);
-        Poll::Ready(Some(Ok(Frame::data(piece))))
-    }
-}
-
-impl http_body::Body for Paced {
-    type Data = Bytes;
-    type Error = Status;
-
-    fn poll_frame(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let frame = self.shared.state.lock().poll_frame(cx);
-        self.shared.progress.asked(frame.is_ready());
-        frame
     }
 }

@@ -6,7 +6,7 @@ mod stall;
 
 pub(crate) use per_address::{Counted, Peers, Visit};
 pub(crate) use reject_delay::RefusedStreams;
-pub(crate) use stall::{Progress, next_piece};
+pub(crate) use stall::{ChunkedBody, MAX_UNCHUNKED_BYTES, PolledFrame, ResponseSource, trailers};
 
 use std::time::Duration;
 

@@ -154,11 +154,6 @@ impl Counted {
         }
     }
 
-    /// Whether there is room for as many.
-    pub(crate) fn may_be(&self, bytes: usize) -> bool {
-        bytes <= self.bytes || self.account.has_room(bytes - self.bytes, false)
-    }
-
     /// Returns whether the budget is exhausted.
     pub(crate) fn is_full(&self) -> bool {
         self.account.is_full()

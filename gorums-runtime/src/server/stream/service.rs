@@ -19,7 +19,7 @@ use tonic::{Request, Status};
 use super::dispatch::{Answering, Methods};
 use super::keepalive::{self, KeepAlive};
 use super::ordering::{ClientName, NamedClients, StreamName};
-use super::response_body::{Outgoing, Outlet, ReplyBody};
+use super::response_body::{Outgoing, StreamResponse};
 use super::session::Session;
 use crate::client::stream::{Carrier, ReverseServer, ReverseSession};
 #[cfg(feature = "metrics")]
@@ -30,7 +30,7 @@ use crate::rpc::{DYNAMIC, MethodDescriptor, NodeId, claimed_id};
 use crate::server::handler::Terms;
 #[cfg(feature = "metrics")]
 use crate::server::limits::Peers;
-use crate::server::limits::{Counted, RefusedStreams};
+use crate::server::limits::{ChunkedBody, Counted, RefusedStreams};
 use crate::server::peer::{Caller, Claim, Clients, Member, Peer, Process, Retired, address};
 use crate::util::debug_fields;
 use crate::wire::{
@@ -54,16 +54,6 @@ pub(crate) struct NodeStreams {
     pub(crate) stop: CancellationToken,
     /// Tracks the streams until their last reply has been sent.
     open: Arc<TaskTracker>,
-}
-
-/// The transport's end of a running session.
-struct SessionHandle {
-    opening: Opening,
-    outgoing: Outgoing,
-    queue: Arc<Queue>,
-    outlet: Arc<Outlet>,
-    /// Cancelled when `outgoing` is dropped. Cancelling it aborts the session.
-    ended: CancellationToken,
 }
 
 impl NodeStreams {
@@ -105,7 +95,7 @@ impl NodeStreams {
     }
 
     /// Admits a stream and spawns its session.
-    fn start_session(&self, request: http::Request<Body>) -> Result<SessionHandle, Status> {
+    fn start_session(&self, request: http::Request<Body>) -> Result<(Opening, Outgoing), Status> {
         let (mut head, body) = request.into_parts();
         let Terms {
             limits, members, ..
@@ -148,7 +138,7 @@ impl NodeStreams {
             bytes: limits.reply_bytes,
         };
         let queue = Arc::new(Queue::of_replies(capacity, Arc::clone(&visit.unread)));
-        let outlet = Arc::new(Outlet::new(&visit.unread));
+        let error = Arc::default();
         let replies = QueueBody::new(Arc::clone(&queue), queue.stream());
         let replies = CarryingBody::new(replies, reverse);
         let session = Session {
@@ -161,7 +151,7 @@ impl NodeStreams {
             claim,
             client,
             queue: Arc::clone(&queue),
-            outlet: Arc::clone(&outlet),
+            error: Arc::clone(&error),
             gone,
             stop: self.stop.clone(),
             retired,
@@ -171,44 +161,23 @@ impl NodeStreams {
             .spawn(session.run(requests, Counted::new(&visit.backlog, 0)));
         let outgoing = Outgoing {
             messages: replies,
-            _abort: ended.clone().drop_guard(),
-            _counted: (visit, self.open.token()),
-        };
-        Ok(SessionHandle {
-            opening,
-            outgoing,
             queue,
-            outlet,
+            error,
             ended,
-        })
+            visit,
+            _open: self.open.token(),
+        };
+        Ok((opening, outgoing))
     }
 
     /// Opens a stream over HTTP/2.
     fn open(&self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
-        let SessionHandle {
-            opening,
-            outgoing,
-            queue,
-            outlet,
-            ended,
-        } = self.start_session(request)?;
+        let (opening, outgoing) = self.start_session(request)?;
         let keep_alive = opening.keep_alive.map(KeepAlive::new).transpose()?;
-        let (sending, timeout) = (Arc::clone(&outlet), self.terms.limits.stall_timeout);
-        tokio::spawn(async move {
-            // A client that does not read loses its stream, even if it has ended its requests, or has no more say here.
-            let stalled = sending.progress.stalled(timeout);
-            if ended.run_until_cancelled(stalled).await.is_some() {
-                let status = Status::resource_exhausted(format!(
-                    "the client has not read its replies for {timeout:?}"
-                ));
-                sending.end(status.clone());
-                queue.fail(&status);
-                sending.clear();
-                ended.cancel();
-            }
-        });
         let promise = keep_alive.as_ref().map(KeepAlive::header);
-        let body = ReplyBody::new(outgoing, keep_alive, outlet);
+        let budget = Arc::clone(&outgoing.visit.unread);
+        let source = StreamResponse::new(outgoing, keep_alive);
+        let body = ChunkedBody::new(source, &budget, self.terms.limits.stall_timeout);
         let mut response = http::Response::new(Body::new(body));
         let headers = response.headers_mut();
         let grpc = HeaderValue::from_static("application/grpc");
@@ -240,11 +209,11 @@ impl ReverseServer for NodeStreams {
         }
         let drain = CancellationToken::new();
         request.extensions_mut().insert(Retired(drain.clone()));
-        let session = self.start_session(request)?;
+        let (_, outgoing) = self.start_session(request)?;
         Ok(ReverseSession {
-            replies: Box::new(session.outgoing),
+            ended: outgoing.ended.clone(),
+            replies: Box::new(outgoing),
             drain,
-            ended: session.ended,
         })
     }
 

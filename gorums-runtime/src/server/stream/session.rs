@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{self, Poll, ready};
 
 use futures::FutureExt;
@@ -14,7 +14,6 @@ use tonic::{Code, Status};
 use super::backlog::{Backlog, Request, Waiting};
 use super::dispatch::{Call, Callable, Methods};
 use super::ordering::StreamPlace;
-use super::response_body::Outlet;
 use super::scheduler::Work;
 use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor};
 use crate::server::handler::{Context, Framing, Terms, failure, reply};
@@ -46,7 +45,8 @@ pub(super) struct Session {
     /// The stream's entry in the id registry, if the client claims a node id.
     pub(super) claim: Option<Claim>,
     pub(super) queue: Arc<Queue>,
-    pub(super) outlet: Arc<Outlet>,
+    /// The error for the trailers. The first one wins.
+    pub(super) error: Arc<OnceLock<Status>>,
     /// Cancelled when the client has disconnected, stalled, or opened a newer stream.
     pub(super) gone: CancellationToken,
     /// Cancelled when the server shuts down.
@@ -84,7 +84,7 @@ impl Session {
         work.cancel_all();
         if let Err(status) = outcome {
             let is_unread = matches!(status.code(), Code::ResourceExhausted | Code::Aborted);
-            self.outlet.end(status.clone());
+            let _ = self.error.set(status.clone());
             if is_unread {
                 // The client has stalled or abandoned the stream, so it would never read the queued replies.
                 self.queue.fail(&status);
