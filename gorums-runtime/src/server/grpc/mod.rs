@@ -83,7 +83,10 @@ impl PlainHandler {
             meter: terms.meter.method(method.full_name()),
             terms: Arc::clone(terms),
         };
-        if let Err(status) = terms.abandoned.check(address(request.extensions())) {
+        if let Err(status) = terms
+            .peers
+            .check_cancelled_handlers(address(request.extensions()))
+        {
             calls.meter.refuse(&status);
             return ready(status.into_http()).boxed();
         }
@@ -190,7 +193,7 @@ impl PlainCalls {
         handling: Handled<AnyMessage>,
     ) -> impl Future<Output = Result<Response<AnyMessage>, Status>> + Send + use<> {
         let most = self.terms.max_message_size;
-        let handling = self.terms.abandoned.counting(&context, handling);
+        let handling = self.terms.count_if_cancelled(&context, handling);
         let tracked = self.terms.handlers.token();
         Attended::new(context, self.timeout, handling, tracked).map(move |reply| {
             let reply = reply.map_err(sendable)?;

@@ -162,7 +162,7 @@ impl ReplyStream {
     /// Spawns the handler that `handle` returns. `limit` is the handler timeout.
     pub(crate) fn start(
         context: Context,
-        terms: &Terms,
+        terms: &Arc<Terms>,
         limit: Option<Duration>,
         handle: impl FnOnce(ResponseSink) -> BoxFuture<'static, Result<(), Status>>,
     ) -> Self {
@@ -173,7 +173,7 @@ impl ReplyStream {
             unread: Arc::clone(&visit.unread),
             most: terms.max_message_size,
         });
-        let handler = terms.abandoned.counting(&context, handler);
+        let handler = terms.count_if_cancelled(&context, handler);
         let handler = guarded(context.method(), handler);
         // A separate task lets the handler run even while the client is not reading.
         terms.handlers.spawn(async move {

@@ -1,14 +1,11 @@
 //! Runs a handler to completion, even if its caller cancels the call.
 
-use std::collections::HashMap;
-use std::net::{IpAddr, SocketAddr};
-use std::pin::{Pin, pin};
-use std::sync::Arc;
+use std::pin::Pin;
 use std::task::Poll;
 use std::time::Duration;
 
 use futures::FutureExt;
-use futures::future::{BoxFuture, Either, select};
+use futures::future::BoxFuture;
 use tokio::runtime::Handle;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
@@ -18,7 +15,7 @@ use super::slow_poll::watched;
 use super::time_limit::TimeLimit;
 use crate::observe::telemetry;
 use crate::rpc::{AnyMessage, MethodDescriptor};
-use crate::util::{self, Mutex, Panicked, guard};
+use crate::util::{self, Panicked, guard};
 
 /// A handler future with an optional timeout, which is spawned if it is dropped unfinished.
 ///
@@ -99,74 +96,6 @@ impl Drop for Attended {
         if let Ok(runtime) = Handle::try_current() {
             let handler = guarded(self.context.method(), handler);
             self.tracked.task_tracker().spawn_on(handler, &runtime);
-        }
-    }
-}
-
-/// How many there may be for one IP address. HTTP/2 limits the calls of a connection, but those that were cancelled do not count.
-const MAX_ABANDONED_HANDLERS: usize = 16_384;
-
-/// How many there are, by the address of the caller. Clones share them.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct AbandonedHandlers(Arc<Mutex<HashMap<IpAddr, usize>>>);
-
-/// Counts one while it goes on.
-struct Abandoned(AbandonedHandlers, IpAddr);
-
-impl AbandonedHandlers {
-    /// Checks that a client at `address` may make one more call. Those without an address are not limited.
-    ///
-    /// # Errors
-    ///
-    /// If too many handlers of its earlier calls go on.
-    pub(crate) fn check(&self, address: Option<SocketAddr>) -> Result<(), Status> {
-        let handlers = self.0.lock();
-        match address.and_then(|address| handlers.get(&address.ip())) {
-            Some(&(MAX_ABANDONED_HANDLERS..)) => Err(Status::resource_exhausted(format!(
-                "{MAX_ABANDONED_HANDLERS} handlers are still running for cancelled calls from this address; \
-                 let handlers end when their context is cancelled"
-            ))),
-            _ => Ok(()),
-        }
-    }
-
-    /// Runs the handler of the call with this `context`, and counts it from when its caller gives up.
-    pub(crate) fn counting<T: Send + 'static>(
-        &self,
-        context: &Context,
-        handler: BoxFuture<'static, T>,
-    ) -> BoxFuture<'static, T> {
-        let Some(address) = context.peer_address() else {
-            return handler;
-        };
-        let (handlers, context) = (self.clone(), context.clone());
-        async move {
-            match select(handler, pin!(context.cancelled())).await {
-                Either::Left((outcome, _)) => outcome,
-                Either::Right(((), handler)) => {
-                    let _abandoned = handlers.enter(address.ip());
-                    handler.await
-                }
-            }
-        }
-        .boxed()
-    }
-
-    fn enter(self, address: IpAddr) -> Abandoned {
-        *self.0.lock().entry(address).or_default() += 1;
-        Abandoned(self, address)
-    }
-}
-
-impl Drop for Abandoned {
-    fn drop(&mut self) {
-        let Self(AbandonedHandlers(handlers), address) = self;
-        let mut handlers = handlers.lock();
-        if let Some(running) = handlers.get_mut(address) {
-            *running -= 1;
-            if *running == 0 {
-                handlers.remove(address);
-            }
         }
     }
 }

@@ -1,9 +1,13 @@
 //! State shared by all calls to a server.
 
+use std::pin::pin;
+use std::sync::Arc;
+
+use futures::future::{BoxFuture, Either, select};
 use tokio_util::task::TaskTracker;
 
+use super::context::Context;
 use super::interceptor::Interceptors;
-use super::run::AbandonedHandlers;
 use crate::observe::metrics::ServerMeter;
 use crate::rpc::{InstanceId, MessageSize};
 use crate::server::limits::{Peers, StreamLimits};
@@ -13,7 +17,6 @@ use crate::server::peer::Members;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Terms {
     pub(crate) peers: Peers,
-    pub(crate) abandoned: AbandonedHandlers,
     /// Tracks running handlers, including those whose caller has left, so that shutdown can wait for them.
     pub(crate) handlers: TaskTracker,
     pub(crate) limits: StreamLimits,
@@ -23,4 +26,27 @@ pub(crate) struct Terms {
     pub(crate) members: Members,
     pub(crate) interceptors: Option<Interceptors>,
     pub(crate) meter: ServerMeter,
+}
+
+impl Terms {
+    /// Wraps a plain gRPC `handler` so that, once its call is cancelled, it counts against the client's address.
+    pub(crate) fn count_if_cancelled<T: Send + 'static>(
+        self: &Arc<Self>,
+        context: &Context,
+        handler: BoxFuture<'static, T>,
+    ) -> BoxFuture<'static, T> {
+        let Some(address) = context.peer_address() else {
+            return handler;
+        };
+        let (terms, context) = (Arc::clone(self), context.clone());
+        Box::pin(async move {
+            match select(handler, pin!(context.cancelled())).await {
+                Either::Left((outcome, _)) => outcome,
+                Either::Right(((), handler)) => {
+                    let _visit = terms.peers.add_cancelled_handler(address, &terms.limits);
+                    handler.await
+                }
+            }
+        })
+    }
 }

@@ -10,6 +10,9 @@ use super::StreamLimits;
 use crate::util::Mutex;
 use crate::wire::Account;
 
+/// Max running handlers of cancelled plain gRPC calls per address. HTTP/2's stream limit no longer covers them.
+const MAX_CANCELLED_HANDLERS: usize = 16_384;
+
 /// The resource usage of all active IP addresses. Clones share the table.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Peers(Arc<Mutex<HashMap<IpAddr, PeerEntry>>>);
@@ -18,6 +21,7 @@ pub(crate) struct Peers(Arc<Mutex<HashMap<IpAddr, PeerEntry>>>);
 struct PeerEntry {
     /// The client of each open stream.
     streams: Vec<Client>,
+    cancelled_handlers: usize,
     /// The number of live [`QuotaGuard`]s. The entry is removed when it reaches zero.
     visits: usize,
     unread: Arc<Account>,
@@ -29,12 +33,19 @@ struct PeerEntry {
 pub(crate) struct Visit {
     peers: Peers,
     peer: Option<IpAddr>,
-    /// Whose stream it is. `None` if it is a call.
-    client: Option<Client>,
+    usage: Usage,
     /// The address's budget for unread replies.
     pub(crate) unread: Arc<Account>,
     /// The address's budget for queued requests.
     pub(crate) backlog: Arc<Account>,
+}
+
+/// The resource that a [`QuotaGuard`] counts.
+#[derive(Clone, Copy, Debug)]
+enum Usage {
+    Call,
+    Stream(Client),
+    CancelledHandler,
 }
 
 /// Bytes charged to a budget until this value is dropped.
@@ -68,7 +79,7 @@ impl Peers {
             let client = name.map_or(Client::At(address.port()), Client::Named);
             peer.check(client, address.ip(), limits)?;
             peer.streams.push(client);
-            visit.client = Some(client);
+            visit.usage = Usage::Stream(client);
         }
         Ok(visit)
     }
@@ -77,6 +88,7 @@ impl Peers {
     pub(crate) fn visit(&self, address: Option<SocketAddr>, limits: &StreamLimits) -> Visit {
         let new = || PeerEntry {
             streams: Vec::new(),
+            cancelled_handlers: 0,
             visits: 0,
             unread: Arc::new(Account::new(
                 limits.peer_reply_bytes,
@@ -100,10 +112,40 @@ impl Peers {
         Visit {
             peers: self.clone(),
             peer,
-            client: None,
+            usage: Usage::Call,
             unread: Arc::clone(&entry.unread),
             backlog: Arc::clone(&entry.backlog),
         }
+    }
+
+    /// Counts a handler that is still running after its call was cancelled.
+    pub(crate) fn add_cancelled_handler(
+        &self,
+        address: SocketAddr,
+        limits: &StreamLimits,
+    ) -> Visit {
+        let mut visit = self.visit(Some(address), limits);
+        if let Some(entry) = self.0.lock().get_mut(&address.ip()) {
+            entry.cancelled_handlers += 1;
+            visit.usage = Usage::CancelledHandler;
+        }
+        visit
+    }
+
+    /// Rejects a new call if too many handlers of cancelled calls from `address` are still running.
+    pub(crate) fn check_cancelled_handlers(
+        &self,
+        address: Option<SocketAddr>,
+    ) -> Result<(), Status> {
+        let entries = self.0.lock();
+        let entry = address.and_then(|address| entries.get(&address.ip()));
+        if entry.is_none_or(|entry| entry.cancelled_handlers < MAX_CANCELLED_HANDLERS) {
+            return Ok(());
+        }
+        Err(Status::resource_exhausted(format!(
+            "{MAX_CANCELLED_HANDLERS} handlers are still running for cancelled calls from this address; \
+             let handlers end when their context is cancelled"
+        )))
     }
 
     /// Returns the total size of all unread replies.
@@ -180,10 +222,14 @@ impl Drop for Visit {
         };
         let mut peers = self.peers.0.lock();
         if let Some(entry) = peers.get_mut(&peer) {
-            if let Some(client) = self.client
-                && let Some(stream) = entry.streams.iter().position(|it| *it == client)
-            {
-                entry.streams.swap_remove(stream);
+            match self.usage {
+                Usage::Call => {}
+                Usage::Stream(client) => {
+                    if let Some(stream) = entry.streams.iter().position(|it| *it == client) {
+                        entry.streams.swap_remove(stream);
+                    }
+                }
+                Usage::CancelledHandler => entry.cancelled_handlers -= 1,
             }
             entry.visits -= 1;
             if entry.visits == 0 {
