@@ -47,7 +47,7 @@ pub struct Server {
     pub(crate) grace: Duration,
     pub(super) handshake_timeout: Duration,
     pub(super) max_connections: usize,
-    pub(super) standard: Standard,
+    pub(super) standard: StandardServices,
     /// The in-process connections on which a system calls itself. They are not encrypted.
     pub(crate) pipes: Option<mpsc::UnboundedReceiver<DuplexStream>>,
 }
@@ -62,14 +62,14 @@ impl Server {
     /// Creates a server for one [`ReplicaServer`], or for a [`Router`] with several services.
     pub fn new(services: impl Servable<Router>) -> Self {
         Self {
-            router: services.into_service().of_one_server(),
+            router: services.into_service().for_one_server(),
             transport: recommended_server(tonic::transport::Server::builder()),
             #[cfg(feature = "_tls-any")]
             tls: None,
             grace: Self::DEFAULT_GRACE,
             handshake_timeout: Self::DEFAULT_HANDSHAKE_TIMEOUT,
             max_connections: usize::MAX,
-            standard: Standard::default(),
+            standard: StandardServices::default(),
             pipes: None,
         }
     }
@@ -245,7 +245,7 @@ impl<S: ServiceName> From<ReplicaServer<S>> for Server {
 
 /// The standard gRPC services that are enabled: health and reflection.
 #[derive(Debug, Default)]
-pub(super) struct Standard {
+pub(super) struct StandardServices {
     #[cfg(feature = "health")]
     health: Option<Health>,
     /// The services that the reflection service describes.
@@ -253,7 +253,7 @@ pub(super) struct Standard {
     descriptor_sets: Vec<Vec<u8>>,
 }
 
-impl Standard {
+impl StandardServices {
     /// Adds the enabled services to `router`.
     pub(super) fn add_to(&self, router: Router) -> Result<Router, ServerError> {
         #[cfg(feature = "health")]

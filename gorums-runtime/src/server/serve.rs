@@ -14,7 +14,8 @@ use tonic::transport::server::{Connected, TcpIncoming};
 use tower::util::MapRequestLayer;
 
 use super::accept::{
-    AcceptError, AcceptedConnection, Closable, Closing, ConnectionInfo, Incoming, accepting,
+    AcceptError, AcceptedConnection, ClosePolicy, ConnectionInfo, Incoming, ServerConnection,
+    accept_loop,
 };
 use super::builder::Server;
 use super::error::ServerError;
@@ -202,7 +203,7 @@ impl Server {
     ) -> Result<(), ServerError> {
         let standard = self.standard;
         let router = standard.add_to(self.router)?;
-        let closing = Closing {
+        let policy = ClosePolicy {
             close: CancellationToken::new(),
             stopping: CancellationToken::new(),
             handshake_timeout: self.handshake_timeout,
@@ -210,19 +211,21 @@ impl Server {
             grace: self.grace,
         };
         // No connection outlives this future, however it ends.
-        let close = closing.close.clone().drop_guard();
-        let stopping = closing.stopping.clone();
-        let incoming = accepting(incoming, self.max_connections)
-            .map(|accepted| accepted.map(|(connection, place)| (connection, Some(place))));
+        let close = policy.close.clone().drop_guard();
+        let stopping = policy.stopping.clone();
+        let incoming = accept_loop(incoming, self.max_connections)
+            .map(|accepted| accepted.map(|(connection, permit)| (connection, Some(permit))));
         let pipes = iter(self.pipes).flat_map(UnboundedReceiverStream::new);
         let pipes = pipes.map(|pipe| {
-            let within_process = AcceptedConnection::new(pipe, |extensions| {
+            let in_process = AcceptedConnection::new(pipe, |extensions| {
                 extensions.insert(InProcess);
             });
-            Ok((within_process, None))
+            Ok((in_process, None))
         });
         let connections = select(incoming, pipes).map(|accepted| {
-            accepted.map(|(connection, place)| Closable::new(connection, place, closing.clone()))
+            accepted.map(|(connection, permit)| {
+                ServerConnection::new(connection, permit, policy.clone())
+            })
         });
         // tonic 0.14 stops polling `stop` when the connection stream ends, so keep that stream pending.
         let no_more = CancellationToken::new();
@@ -251,14 +254,14 @@ impl Server {
             handlers.wait().await;
             Ok::<_, ServerError>(())
         };
-        let late = async {
+        let grace_expired = async {
             stopping.cancelled().await;
             tokio::time::sleep(self.grace).await;
         };
         tokio::select! {
             biased;
             drained = drained => drained?,
-            () = late => {}
+            () = grace_expired => {}
         }
         drop(close);
         Ok(())

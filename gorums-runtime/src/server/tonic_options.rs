@@ -10,13 +10,13 @@ use crate::net::io::{MAX_FRAME, unread};
 ///
 /// Beyond this, h2 0.4 assumes a rapid reset attack and closes the connection. One burst of cancelled calls exceeds its
 /// default of 20.
-const REMEMBERED_RESETS: usize = 16_384;
+const MAX_PENDING_RESETS: usize = 16_384;
 
 /// Max concurrent plain gRPC calls and node streams per connection. Further ones wait at the client.
 ///
 /// With hyper 1's default, 200 waiting handlers would block all other calls. This is also the only bound on replies of
 /// up to 16 KiB, which can use 64 MiB per connection.
-const CONCURRENT_CALLS: u32 = 4096;
+const MAX_CONCURRENT_STREAMS: u32 = 4096;
 
 /// The HTTP/2 connection window. hyper 1's default is 1 MiB.
 const CONNECTION_WINDOW: u32 = unread(1 << 20);
@@ -57,8 +57,8 @@ pub fn recommended_server<L>(server: Server<L>) -> Server<L> {
     server
         .max_frame_size(MAX_FRAME)
         .initial_connection_window_size(CONNECTION_WINDOW)
-        .http2_max_pending_accept_reset_streams(Some(REMEMBERED_RESETS))
-        .max_concurrent_streams(CONCURRENT_CALLS)
+        .http2_max_pending_accept_reset_streams(Some(MAX_PENDING_RESETS))
+        .max_concurrent_streams(MAX_CONCURRENT_STREAMS)
         .http2_keepalive_interval(Some(PING_INTERVAL))
         .http2_keepalive_timeout(Some(PING_TIMEOUT))
 }

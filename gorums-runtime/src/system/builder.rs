@@ -25,7 +25,7 @@ use crate::server::peer::{Clients, Members};
 use crate::util::{Mutex, debug_fields};
 
 /// Buffer size of an in-process connection, in each direction.
-const PIPE_CAPACITY: usize = 256 * 1024;
+const PIPE_CAPACITY_BYTES: usize = 256 * 1024;
 
 /// A builder for a [`System`].
 #[must_use = "a builder does nothing until it binds"]
@@ -195,7 +195,7 @@ impl SystemBuilder {
                 });
             }
         };
-        let (pipes, itself) = itself();
+        let (pipes, loopback) = loopback();
         let ids = self.members.iter().map(|(id, _)| *id);
         let reverse = ReverseService::default();
         let clients = Clients::of_system(ids.clone(), self.manager.clone().without_nodes());
@@ -213,7 +213,7 @@ impl SystemBuilder {
             .members
             .into_iter()
             .fold(options, |manager, (id, address)| manager.node(id, address))
-            .member(introduction.clone(), itself)
+            .member(introduction.clone(), loopback)
             .reverse_service(reverse.clone())
             .connect_lazy()
             .await?;
@@ -249,11 +249,11 @@ impl SystemBuilder {
 }
 
 /// Creates the listener and the connector for a system's in-process connections to itself.
-fn itself() -> (mpsc::UnboundedReceiver<DuplexStream>, Connector) {
+fn loopback() -> (mpsc::UnboundedReceiver<DuplexStream>, Connector) {
     // Bounded in practice by the few connections that one node opens.
     let (accept, accepted) = mpsc::unbounded_channel();
     let connector = Connector::new(move |_| {
-        let (client, server) = tokio::io::duplex(PIPE_CAPACITY);
+        let (client, server) = tokio::io::duplex(PIPE_CAPACITY_BYTES);
         let sent = accept.send(server).map(|()| client);
         let connected = sent.map_err(|_| {
             io::Error::new(

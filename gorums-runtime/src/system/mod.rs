@@ -169,7 +169,7 @@ impl System {
     /// Outside of a tokio runtime.
     pub fn add_member(&self, id: impl Into<NodeId>, address: &str) -> Result<Node, ManagerError> {
         let node = self.0.manager.add_node(id.into(), address)?;
-        self.0.members.review(node.id());
+        self.0.members.close_stale_streams(node.id());
         Ok(node)
     }
 
@@ -207,7 +207,7 @@ impl System {
         address: &str,
     ) -> Result<Node, ManagerError> {
         let node = self.0.manager.ensure_node(id.into(), address)?;
-        self.0.members.review(node.id());
+        self.0.members.close_stale_streams(node.id());
         Ok(node)
     }
 
@@ -220,7 +220,7 @@ impl System {
     pub fn remove_member(&self, id: impl Into<NodeId>) -> Result<(), ManagerError> {
         let id = id.into();
         self.0.manager.remove_node(id)?;
-        self.0.members.review(id);
+        self.0.members.close_stale_streams(id);
         Ok(())
     }
 
@@ -245,7 +245,7 @@ impl System {
         let changes = self.0.manager.change_to(members)?;
         let changed = changes.changed.iter().map(Node::id);
         let changed = changed.chain(changes.removed);
-        changed.for_each(|id| self.0.members.review(id));
+        changed.for_each(|id| self.0.members.close_stale_streams(id));
         Ok(())
     }
 
@@ -325,7 +325,7 @@ pub struct RunningSystem {
 }
 
 /// Logs peers as they connect and disconnect.
-async fn tell(own: NodeId, mut peers: ConnectivityEvents) {
+async fn log_peer_events(own: NodeId, mut peers: ConnectivityEvents) {
     while let Some(event) = peers.next().await {
         match event {
             ConnectivityEvent::Connected { node_id, address } if node_id != own => {
@@ -350,8 +350,8 @@ impl RunningSystem {
         incoming: Incoming,
     ) -> Self {
         let stop = CancellationToken::new();
-        let telling = tokio::spawn(tell(own, manager.connectivity().events()));
-        let telling = AbortOnDrop(telling.abort_handle());
+        let logger = tokio::spawn(log_peer_events(own, manager.connectivity().events()));
+        let logger = AbortOnDrop(logger.abort_handle());
         let (stopped, closing, calls) = (stop.clone(), manager.clone(), reverse.clone());
         let serving = async move {
             let grace = server.grace;
@@ -364,7 +364,7 @@ impl RunningSystem {
             let answered = async {
                 stopped.cancelled().await;
                 let stopped_at = Instant::now();
-                drop(telling);
+                drop(logger);
                 // Reverse calls get the same grace period as the server's calls.
                 if let Some(server) = calls.end() {
                     let _ = tokio::time::timeout(grace, server.ended()).await;

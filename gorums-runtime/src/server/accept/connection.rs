@@ -17,23 +17,23 @@ use super::{AcceptedConnection, Origin};
 use crate::net::io::{BoxedConnection, Connection, Frames, Turns};
 use crate::observe::telemetry;
 use crate::rpc::{Alarm, Deadline};
-use crate::server::limits::RefusedStreams;
-use crate::server::peer::{Retired, address};
+use crate::server::limits::RejectDelay;
+use crate::server::peer::{DrainExpired, address};
 use crate::util::Seldom;
 use crate::wire::PATH;
 
 /// Length of the HTTP/2 client preface. Once it has arrived, pings detect a client that goes silent.
-const PREFACE: usize = 24;
+const PREFACE_BYTES: usize = 24;
 
 /// First byte of a TLS handshake. The HTTP/2 preface starts with a letter instead.
 const TLS_HANDSHAKE: u8 = 0x16;
 
 /// A connection that the server can force to close, by failing its I/O. tonic 0.14 would otherwise keep it open until
 /// its last call ends.
-pub(crate) struct Closable {
+pub(crate) struct ServerConnection {
     connection: BoxedConnection,
     info: ConnectionInfo,
-    closing: Closing,
+    policy: ClosePolicy,
     /// Completes when the server closes all connections.
     closed: Seldom<Cancelled>,
     /// The handshake timer and the shutdown signal; either closes the connection. `None` once the TLS and HTTP/2
@@ -44,20 +44,20 @@ pub(crate) struct Closable {
     /// Scans the output for a GOAWAY, which hyper 1 does not report to open streams. `None` once one was sent.
     written: Option<Frames>,
     /// Expires when the grace period after the GOAWAY ends.
-    retirement: Option<Alarm>,
+    drain_timer: Option<Alarm>,
     /// Expires when a write has been blocked for the stall timeout. `None` while no write is blocked.
     stalled: Option<Alarm>,
     /// Bounds the lingering close. `None` until the write half is shut down.
     linger: Option<Alarm>,
     /// Counts against the server's connection limit. `None` for in-process connections.
-    _place: Option<OwnedSemaphorePermit>,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 type Cancelled = Pin<Box<WaitForCancellationFutureOwned>>;
 
 /// The signals and timeouts that close a connection.
 #[derive(Clone, Debug)]
-pub(crate) struct Closing {
+pub(crate) struct ClosePolicy {
     /// Cancelled when all connections have to close.
     pub(crate) close: CancellationToken,
     /// Cancelled when the server shuts down, which closes connections whose handshakes are incomplete.
@@ -70,47 +70,47 @@ pub(crate) struct Closing {
     pub(crate) grace: Duration,
 }
 
-impl Closable {
+impl ServerConnection {
     pub(crate) fn new(
         accepted: AcceptedConnection,
-        place: Option<OwnedSemaphorePermit>,
-        closing: Closing,
+        permit: Option<OwnedSemaphorePermit>,
+        policy: ClosePolicy,
     ) -> Self {
         let cancelled = |token: &CancellationToken| Box::pin(token.clone().cancelled_owned());
-        let stopping = cancelled(&closing.stopping);
+        let stopping = cancelled(&policy.stopping);
         Self {
             connection: accepted.connection,
             info: ConnectionInfo {
                 origin: accepted.origin,
-                turns: Turns::default(),
-                retired: Retired::default(),
-                refused: RefusedStreams::default(),
+                io_budget: Turns::default(),
+                drain_expired: DrainExpired::default(),
+                refused: RejectDelay::default(),
             },
-            closed: Seldom::new(cancelled(&closing.close)),
-            handshake: Some((after(closing.handshake_timeout), stopping)),
+            closed: Seldom::new(cancelled(&policy.close)),
+            handshake: Some((after(policy.handshake_timeout), stopping)),
             read: 0,
             written: Some(Frames::default()),
-            retirement: None,
+            drain_timer: None,
             stalled: None,
             linger: None,
-            closing,
-            _place: place,
+            policy,
+            _permit: permit,
         }
     }
 
     /// Polls the timers and signals, and fails if the connection must close.
     fn poll_open(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        let retirement = &mut self.retirement;
-        if retirement
+        let drain_timer = &mut self.drain_timer;
+        if drain_timer
             .take_if(|it| it.poll_unpin(cx).is_ready())
             .is_some()
         {
-            self.info.retired.0.cancel();
+            self.info.drain_expired.0.cancel();
         }
-        let is_shut_out = self.handshake.as_mut().is_some_and(|(late, stopping)| {
-            late.poll_unpin(cx).is_ready() || stopping.poll_unpin(cx).is_ready()
+        let handshake_aborted = self.handshake.as_mut().is_some_and(|(timer, stopping)| {
+            timer.poll_unpin(cx).is_ready() || stopping.poll_unpin(cx).is_ready()
         });
-        if is_shut_out || self.closed.poll_unpin(cx).is_ready() {
+        if handshake_aborted || self.closed.poll_unpin(cx).is_ready() {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
         Ok(())
@@ -118,7 +118,7 @@ impl Closable {
 
     /// Polls a write `operation`, and fails it after the stall timeout. h2 0.4 would wait forever, because it cannot
     /// even write its GOAWAY.
-    fn poll_out<T>(
+    fn poll_write_with<T>(
         &mut self,
         cx: &mut Context<'_>,
         operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
@@ -133,7 +133,7 @@ impl Closable {
             return Poll::Pending;
         }
         let stalled = &mut self.stalled;
-        let stalled = stalled.get_or_insert_with(|| after(self.closing.stall_timeout));
+        let stalled = stalled.get_or_insert_with(|| after(self.policy.stall_timeout));
         ready!(stalled.poll_unpin(cx));
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
@@ -163,7 +163,7 @@ impl Closable {
     }
 
     /// Tracks the progress of the handshake, and logs a client that attempts TLS on a plaintext server.
-    fn note_read(&mut self, bytes: &[u8]) {
+    fn on_read(&mut self, bytes: &[u8]) {
         if self.handshake.is_none() {
             return;
         }
@@ -174,17 +174,17 @@ impl Closable {
             telemetry::handshake_failed(why, address(&extensions));
         }
         self.read += bytes.len();
-        if self.read >= PREFACE {
+        if self.read >= PREFACE_BYTES {
             self.handshake = None;
         }
     }
 
     /// Starts the grace period if `bytes` contain a GOAWAY.
-    fn note_written(&mut self, bytes: &[u8]) {
+    fn on_written(&mut self, bytes: &[u8]) {
         let written = &mut self.written;
         if written.as_mut().is_some_and(|frames| frames.pass(bytes)) {
             *written = None;
-            self.retirement = Some(after(self.closing.grace));
+            self.drain_timer = Some(after(self.policy.grace));
         }
     }
 }
@@ -193,7 +193,7 @@ fn after(time: Duration) -> Alarm {
     Deadline::after(Some(time)).alarm()
 }
 
-impl Connected for Closable {
+impl Connected for ServerConnection {
     type ConnectInfo = ConnectionInfo;
 
     fn connect_info(&self) -> ConnectionInfo {
@@ -205,9 +205,9 @@ impl Connected for Closable {
 #[derive(Clone)]
 pub(crate) struct ConnectionInfo {
     origin: Origin,
-    turns: Turns,
-    retired: Retired,
-    refused: RefusedStreams,
+    io_budget: Turns,
+    drain_expired: DrainExpired,
+    refused: RejectDelay,
 }
 
 impl ConnectionInfo {
@@ -217,17 +217,17 @@ impl ConnectionInfo {
         let extensions = request.extensions_mut();
         if let Some(info) = extensions.remove::<Self>() {
             if is_node_stream {
-                extensions.insert(info.retired);
+                extensions.insert(info.drain_expired);
                 extensions.insert(info.refused);
             }
             (info.origin)(extensions);
-            extensions.insert(info.turns);
+            extensions.insert(info.io_budget);
         }
         request
     }
 }
 
-impl AsyncRead for Closable {
+impl AsyncRead for ServerConnection {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -237,13 +237,13 @@ impl AsyncRead for Closable {
         let before = buffer.filled().len();
         let outcome = self.connection.as_mut().poll_read(cx, buffer);
         let read = &buffer.filled()[before..];
-        self.info.turns.count_moved(cx, read.len());
-        self.note_read(read);
+        self.info.io_budget.count_moved(cx, read.len());
+        self.on_read(read);
         outcome
     }
 }
 
-impl AsyncWrite for Closable {
+impl AsyncWrite for ServerConnection {
     fn poll_write(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -253,14 +253,14 @@ impl AsyncWrite for Closable {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_out(cx, |connection, cx| connection.poll_flush(cx))
+        self.poll_write_with(cx, |connection, cx| connection.poll_flush(cx))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.linger.is_none() {
-            ready!(self.poll_out(cx, |connection, cx| connection.poll_shutdown(cx)))?;
+            ready!(self.poll_write_with(cx, |connection, cx| connection.poll_shutdown(cx)))?;
             // Before the handshake is complete, there are no replies to protect.
-            self.linger = self.handshake.is_none().then(|| after(self.closing.grace));
+            self.linger = self.handshake.is_none().then(|| after(self.policy.grace));
         }
         self.poll_linger(cx).map(Ok)
     }
@@ -270,17 +270,17 @@ impl AsyncWrite for Closable {
         cx: &mut Context<'_>,
         bytes: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = self.poll_out(cx, |connection, cx| {
+        let written = self.poll_write_with(cx, |connection, cx| {
             connection.poll_write_vectored(cx, bytes)
         });
         if let Poll::Ready(Ok(mut written)) = written {
             for bytes in bytes {
                 let passed = written.min(bytes.len());
-                self.note_written(&bytes[..passed]);
+                self.on_written(&bytes[..passed]);
                 written -= passed;
             }
         }
-        self.info.turns.count_written(cx, written)
+        self.info.io_budget.count_written(cx, written)
     }
 
     fn is_write_vectored(&self) -> bool {

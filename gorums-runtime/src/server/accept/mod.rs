@@ -2,7 +2,7 @@
 
 mod connection;
 
-pub(crate) use connection::{Closable, Closing, ConnectionInfo};
+pub(crate) use connection::{ClosePolicy, ConnectionInfo, ServerConnection};
 
 use std::io;
 use std::pin::Pin;
@@ -25,9 +25,9 @@ use crate::net::tls::{Accepted, RotatingCredentials};
 use crate::observe::telemetry::{self, Throttle};
 
 /// Back-off after the first accept error. It doubles with each further error.
-const FIRST_DELAY: Duration = Duration::from_millis(5);
+const MIN_BACKOFF: Duration = Duration::from_millis(5);
 
-const LONGEST_DELAY: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(1);
 
 /// The source of a server's connections.
 pub(crate) enum Incoming {
@@ -88,7 +88,7 @@ pub(super) type AcceptError = Box<dyn std::error::Error + Send + Sync>;
 /// Accepts the connections of `incoming`, at most `max` at once. Closes further ones.
 ///
 /// Backs off after a failure that would recur at once, such as a lack of file descriptors.
-pub(super) fn accepting<C>(
+pub(super) fn accept_loop<C>(
     incoming: impl Stream<Item = Result<C, AcceptError>> + Unpin,
     max: usize,
 ) -> impl Stream<Item = Result<(C, OwnedSemaphorePermit), AcceptError>> {
@@ -132,12 +132,12 @@ struct AcceptState {
 
 impl AcceptState {
     fn record_failure(&mut self, error: &(dyn std::error::Error + 'static)) {
-        if is_of_one_connection(error) {
+        if is_connection_error(error) {
             self.backoff = None;
             return;
         }
-        let delay = self.backoff.map_or(FIRST_DELAY, |delay| 2 * delay);
-        self.backoff = Some(delay.min(LONGEST_DELAY));
+        let delay = self.backoff.map_or(MIN_BACKOFF, |delay| 2 * delay);
+        self.backoff = Some(delay.min(MAX_BACKOFF));
         if let Some(count) = self.failures.record() {
             telemetry::accept_failed(error, count);
         }
@@ -145,7 +145,7 @@ impl AcceptState {
 }
 
 /// Returns whether `error` concerns one connection only, so that the next one may well succeed.
-fn is_of_one_connection(error: &(dyn std::error::Error + 'static)) -> bool {
+fn is_connection_error(error: &(dyn std::error::Error + 'static)) -> bool {
     let error = error.downcast_ref::<io::Error>();
     error.is_some_and(|error| {
         matches!(
@@ -172,10 +172,10 @@ mod tests {
             15 => Ok(()),
             _ => Err(io::Error::other("too many open files").into()),
         });
-        let mut accepting = pin!(accepting(futures::stream::iter(outcomes), 1));
+        let mut accept_loop = pin!(accept_loop(futures::stream::iter(outcomes), 1));
         let mut waits = Vec::new();
         let mut before = Instant::now();
-        while accepting.next().await.is_some() {
+        while accept_loop.next().await.is_some() {
             waits.push(before.elapsed().as_millis());
             before = Instant::now();
         }
@@ -188,9 +188,9 @@ mod tests {
     async fn aborted_connection_causes_no_backoff() {
         let aborted = io::Error::from(io::ErrorKind::ConnectionAborted);
         let outcomes = [Err(aborted.into()), Ok(())];
-        let mut accepting = pin!(accepting(futures::stream::iter(outcomes), 1));
+        let mut accept_loop = pin!(accept_loop(futures::stream::iter(outcomes), 1));
         let before = Instant::now();
-        let [failed, accepted] = [accepting.next().await, accepting.next().await];
+        let [failed, accepted] = [accept_loop.next().await, accept_loop.next().await];
         assert!(failed.expect("an outcome").is_err());
         assert!(accepted.expect("an outcome").is_ok());
         assert_eq!(before.elapsed(), Duration::ZERO);

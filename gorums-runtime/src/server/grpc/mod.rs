@@ -2,7 +2,7 @@
 
 mod response_body;
 
-pub(crate) use response_body::pace;
+pub(crate) use response_body::limit_response;
 
 use std::future::{Ready, ready};
 use std::sync::Arc;
@@ -23,28 +23,28 @@ use crate::observe::metrics::HandlerMeter;
 use crate::rpc::status::sendable;
 use crate::rpc::{AnyCodec, AnyMessage, MethodDescriptor};
 use crate::server::handler::{
-    Attended, Context, Interceptors, ReplySink, ReplyStream, ResponseSink, Terms,
+    Context, Interceptors, ReplySink, ReplyStream, ResponseSink, RunToCompletion, ServerShared,
 };
 use crate::server::peer::address;
-use crate::server::request::{ReadAhead, Requests};
+use crate::server::request::{ReadAhead, RequestStream};
 use crate::wire::{FAILURES, RpcStatus};
 
-type Handled<T> = BoxFuture<'static, Result<T, Status>>;
+type HandlerFuture<T> = BoxFuture<'static, Result<T, Status>>;
 
 /// Handler of a method with one reply. `I` is the encoded request, or a request stream.
 type WithReply<I> =
-    Arc<dyn Fn(Context, I, Option<&Interceptors>) -> Handled<AnyMessage> + Send + Sync>;
+    Arc<dyn Fn(Context, I, Option<&Interceptors>) -> HandlerFuture<AnyMessage> + Send + Sync>;
 type WithReplies<I> =
-    Arc<dyn Fn(Context, I, Option<&Interceptors>, ResponseSink) -> Handled<()> + Send + Sync>;
+    Arc<dyn Fn(Context, I, Option<&Interceptors>, ResponseSink) -> HandlerFuture<()> + Send + Sync>;
 
 /// Handler of a stream of one-way messages. It reports failed messages to the sink, if there is one.
 type WithFailures = Arc<
     dyn Fn(
             Context,
-            Requests,
+            RequestStream,
             Option<&Interceptors>,
             Option<ReplySink<RpcStatus>>,
-        ) -> Handled<AnyMessage>
+        ) -> HandlerFuture<AnyMessage>
         + Send
         + Sync,
 >;
@@ -63,8 +63,8 @@ pub(crate) struct ServiceOptions {
 pub(crate) enum PlainHandler {
     Unary(WithReply<Bytes>),
     ServerStreaming(WithReplies<Bytes>),
-    ClientStreaming(WithReply<Requests>),
-    Bidirectional(WithReplies<Requests>),
+    ClientStreaming(WithReply<RequestStream>),
+    Bidirectional(WithReplies<RequestStream>),
     OneWayStream(WithFailures),
 }
 
@@ -75,72 +75,71 @@ impl PlainHandler {
         method: &'static MethodDescriptor,
         mut request: http::Request<Body>,
         options: ServiceOptions,
-        terms: &Arc<Terms>,
+        shared: &Arc<ServerShared>,
     ) -> BoxFuture<'static, http::Response<Body>> {
-        let calls = PlainCalls {
+        let call = PlainCall {
             method,
             timeout: options.timeout,
-            meter: terms.meter.method(method.full_name()),
-            terms: Arc::clone(terms),
+            meter: shared.meter.method(method.full_name()),
+            shared: Arc::clone(shared),
         };
-        if let Err(status) = terms
-            .peers
+        if let Err(status) = shared
+            .quotas
             .check_cancelled_handlers(address(request.extensions()))
         {
-            calls.meter.refuse(&status);
+            call.meter.refuse(&status);
             return ready(status.into_http()).boxed();
         }
         let mut grpc = Grpc::new(AnyCodec)
             .apply_compression_config(options.accept_compressed, options.send_compressed)
             // The size of a reply is checked separately, before it is encoded.
-            .apply_max_message_size_config(Some(terms.max_message_size.most()), None);
+            .apply_max_message_size_config(Some(shared.max_message_size.most()), None);
         match self.clone() {
             Self::Unary(handle) => {
                 let service = service_fn(move |request| {
-                    let (context, request) = calls.context(request, None);
-                    let handling = handle(context.clone(), request, calls.interceptors());
-                    calls.reply(context, handling)
+                    let (context, request) = call.context(request, None);
+                    let handler = handle(context.clone(), request, call.interceptors());
+                    call.reply(context, handler)
                 });
                 async move { grpc.unary(service, request).await }.boxed()
             }
             Self::ServerStreaming(handle) => {
                 let service = service_fn(move |request| {
-                    let (context, request) = calls.context(request, None);
-                    calls.replies(context.clone(), |sink| {
-                        handle(context, request, calls.interceptors(), sink)
+                    let (context, request) = call.context(request, None);
+                    call.replies(context.clone(), |sink| {
+                        handle(context, request, call.interceptors(), sink)
                     })
                 });
                 async move { grpc.server_streaming(service, request).await }.boxed()
             }
             Self::ClientStreaming(handle) => {
-                let requests = calls.take_requests(&mut request);
+                let requests = call.take_requests(&mut request);
                 let service = service_fn(move |request| {
-                    let (context, _) = calls.context(request, Some(requests.clone()));
-                    let handling = handle(context.clone(), requests.clone(), calls.interceptors());
-                    calls.reply(context, requests.clone().read_ahead_of(handling).boxed())
+                    let (context, _) = call.context(request, Some(requests.clone()));
+                    let handler = handle(context.clone(), requests.clone(), call.interceptors());
+                    call.reply(context, requests.clone().read_ahead_of(handler).boxed())
                 });
                 async move { grpc.client_streaming(service, request).await }.boxed()
             }
             Self::Bidirectional(handle) => {
-                let requests = calls.take_requests(&mut request);
+                let requests = call.take_requests(&mut request);
                 let service = service_fn(move |request| {
-                    let (context, _) = calls.context(request, Some(requests.clone()));
-                    calls.replies(context.clone(), |sink| {
-                        let handling =
-                            handle(context, requests.clone(), calls.interceptors(), sink);
-                        requests.clone().read_ahead_of(handling).boxed()
+                    let (context, _) = call.context(request, Some(requests.clone()));
+                    call.replies(context.clone(), |sink| {
+                        let handler = handle(context, requests.clone(), call.interceptors(), sink);
+                        requests.clone().read_ahead_of(handler).boxed()
                     })
                 });
                 async move { grpc.streaming(service, request).await }.boxed()
             }
             Self::OneWayStream(handle) if request.headers().contains_key(FAILURES) => {
                 let reporting =
-                    Self::Bidirectional(Arc::new(move |context, requests, around, sink| {
-                        handle(context, requests, around, Some(sink.into()))
+                    Self::Bidirectional(Arc::new(move |context, requests, interceptors, sink| {
+                        handle(context, requests, interceptors, Some(sink.into()))
                             .map_ok(drop)
                             .boxed()
                     }));
-                let response = reporting.answer(method, request, options, terms);
+                let response = reporting.answer(method, request, options, shared);
                 Box::pin(response.map(|mut response| {
                     response
                         .headers_mut()
@@ -149,55 +148,56 @@ impl PlainHandler {
                 }))
             }
             Self::OneWayStream(handle) => {
-                let standard = Self::ClientStreaming(Arc::new(move |context, requests, around| {
-                    handle(context, requests, around, None)
-                }));
-                standard.answer(method, request, options, terms)
+                let standard =
+                    Self::ClientStreaming(Arc::new(move |context, requests, interceptors| {
+                        handle(context, requests, interceptors, None)
+                    }));
+                standard.answer(method, request, options, shared)
             }
         }
     }
 }
 
 /// The server state that one plain gRPC call needs.
-struct PlainCalls {
+struct PlainCall {
     method: &'static MethodDescriptor,
     /// The handler timeout, if any.
     timeout: Option<Duration>,
     meter: HandlerMeter,
-    terms: Arc<Terms>,
+    shared: Arc<ServerShared>,
 }
 
-impl PlainCalls {
+impl PlainCall {
     /// Splits `request` into a context and a message. `requests` is the request stream of a client-streaming call.
-    fn context<T>(&self, request: Request<T>, requests: Option<Requests>) -> (Context, T) {
+    fn context<T>(&self, request: Request<T>, requests: Option<RequestStream>) -> (Context, T) {
         Context::of(self.method, request, requests, self.timeout, &self.meter)
     }
 
     fn interceptors(&self) -> Option<&Interceptors> {
-        self.terms.interceptors.as_ref()
+        self.shared.interceptors.as_ref()
     }
 
     /// Takes the body of a client-streaming `request`.
-    fn take_requests(&self, request: &mut http::Request<Body>) -> Requests {
+    fn take_requests(&self, request: &mut http::Request<Body>) -> RequestStream {
         begin_large(request.extensions_mut());
-        let Terms { peers, limits, .. } = &*self.terms;
-        let visit = peers.visit(address(request.extensions()), limits);
-        let ahead = ReadAhead::new(*limits, visit);
-        Requests::take(request, ahead, self.terms.max_message_size)
+        let ServerShared { quotas, limits, .. } = &*self.shared;
+        let quota = quotas.quota(address(request.extensions()), limits);
+        let ahead = ReadAhead::new(*limits, quota);
+        RequestStream::take(request, ahead, self.shared.max_message_size)
     }
 
     /// Waits for the handler's reply and checks its size.
     fn reply(
         &self,
         context: Context,
-        handling: Handled<AnyMessage>,
+        handler: HandlerFuture<AnyMessage>,
     ) -> impl Future<Output = Result<Response<AnyMessage>, Status>> + Send + use<> {
-        let most = self.terms.max_message_size;
-        let handling = self.terms.count_if_cancelled(&context, handling);
-        let tracked = self.terms.handlers.token();
-        Attended::new(context, self.timeout, handling, tracked).map(move |reply| {
+        let max = self.shared.max_message_size;
+        let handler = self.shared.count_if_cancelled(&context, handler);
+        let tracked = self.shared.handlers.token();
+        RunToCompletion::new(context, self.timeout, handler, tracked).map(move |reply| {
             let reply = reply.map_err(sendable)?;
-            most.check("reply", reply.encoded_len())?;
+            max.check("reply", reply.encoded_len())?;
             Ok(Response::new(reply))
         })
     }
@@ -206,9 +206,9 @@ impl PlainCalls {
     fn replies(
         &self,
         context: Context,
-        start: impl FnOnce(ResponseSink) -> Handled<()>,
+        start: impl FnOnce(ResponseSink) -> HandlerFuture<()>,
     ) -> Ready<Result<Response<ReplyStream>, Status>> {
-        let replies = ReplyStream::start(context, &self.terms, self.timeout, start);
+        let replies = ReplyStream::start(context, &self.shared, self.timeout, start);
         ready(Ok(Response::new(replies)))
     }
 }

@@ -10,14 +10,15 @@ use smallvec::{SmallVec, smallvec};
 use tonic::Status;
 use tonic::body::Body;
 
-use crate::server::handler::{Terms, no_room};
+use crate::server::handler::{ServerShared, reply_budget_exceeded};
 use crate::server::limits::{
-    ChunkedBody, Counted, MAX_UNCHUNKED_BYTES, PolledFrame, ResponseSource, Visit, trailers,
+    ChunkedBody, MAX_UNCHUNKED_BYTES, PolledFrame, QuotaGuard, Reservation, ResponseSource,
+    trailers,
 };
 
 /// Charges `response` to the client's reply budget, and aborts it if the client stalls.
-pub(crate) fn pace(
-    terms: &Terms,
+pub(crate) fn limit_response(
+    shared: &ServerShared,
     peer: Option<SocketAddr>,
     response: http::Response<Body>,
 ) -> http::Response<Body> {
@@ -31,18 +32,18 @@ pub(crate) fn pace(
     if prefetched.is_complete() && bytes <= MAX_UNCHUNKED_BYTES {
         return http::Response::from_parts(head, Body::new(prefetched));
     }
-    let visit = terms.peers.visit(peer, &terms.limits);
-    let budget = visit.unread.clone();
+    let quota = shared.quotas.quota(peer, &shared.limits);
+    let budget = quota.unread.clone();
     if !budget.has_room(bytes, false) {
-        return no_room().into_http();
+        return reply_budget_exceeded().into_http();
     }
     let source = GrpcResponse {
         prefetched,
-        counted: Counted::new(&budget, bytes),
+        reservation: Reservation::new(&budget, bytes),
         body,
-        visit,
+        quota,
     };
-    let body = ChunkedBody::new(source, &budget, terms.limits.stall_timeout);
+    let body = ChunkedBody::new(source, &budget, shared.limits.stall_timeout);
     http::Response::from_parts(head, Body::new(body))
 }
 
@@ -96,9 +97,9 @@ impl http_body::Body for Prefetched {
 struct GrpcResponse {
     prefetched: Prefetched,
     /// Charges `prefetched` to the reply budget.
-    counted: Counted,
+    reservation: Reservation,
     body: Body,
-    visit: Visit,
+    quota: QuotaGuard,
 }
 
 impl ResponseSource for GrpcResponse {
@@ -107,7 +108,7 @@ impl ResponseSource for GrpcResponse {
 
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
         if let Some(frame) = self.prefetched.pop() {
-            self.counted.set(self.prefetched.data_len());
+            self.reservation.set(self.prefetched.data_len());
             return Poll::Ready(Some(frame));
         }
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)?);
@@ -116,8 +117,8 @@ impl ResponseSource for GrpcResponse {
             .and_then(Frame::data_ref)
             .map_or(0, Bytes::len);
         let unsent = len.saturating_sub(Self::MAX_CHUNK_BYTES);
-        if unsent > 0 && !self.visit.unread.has_room(unsent, false) {
-            self.abort(no_room());
+        if unsent > 0 && !self.quota.unread.has_room(unsent, false) {
+            self.abort(reply_budget_exceeded());
             return Poll::Ready(self.prefetched.pop());
         }
         Poll::Ready(frame.map(Ok))
@@ -126,6 +127,6 @@ impl ResponseSource for GrpcResponse {
     fn abort(&mut self, status: Status) {
         self.body = Body::empty();
         self.prefetched = Prefetched(smallvec![Ok(trailers(&status))]);
-        self.counted.set(0);
+        self.reservation.set(0);
     }
 }

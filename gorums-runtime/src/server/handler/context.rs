@@ -29,8 +29,8 @@ use crate::net::tls::PeerCertificate;
 use crate::observe::metrics::{HandlerBurst, HandlerMeter, HandlerTimer};
 use crate::observe::telemetry;
 use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor, NodeId};
-use crate::server::peer::{Caller, Peer, Stranger};
-use crate::server::request::Requests;
+use crate::server::peer::{CallbackNode, NonMember, Peer};
+use crate::server::request::RequestStream;
 use crate::util::{debug_fields, metadata_keys};
 use crate::wire::{Entries, replace_entries};
 
@@ -85,11 +85,11 @@ struct ContextState {
     /// The stream's headers merged with the per-call metadata, computed on first use.
     metadata: OnceLock<MetadataMap>,
     deadline: Deadline,
-    abandoned: Abandoned,
+    abandoned: CancelFlag,
     /// Present for calls on node streams.
-    turn: Option<Turn>,
+    slot: Option<DispatchSlot>,
     /// Present for client-streaming calls.
-    requests: Option<Requests>,
+    requests: Option<RequestStream>,
     timer: HandlerTimer,
 }
 
@@ -99,7 +99,7 @@ impl Context {
     pub(crate) fn of<T>(
         method: &'static MethodDescriptor,
         request: Request<T>,
-        requests: Option<Requests>,
+        requests: Option<RequestStream>,
         limit: Option<Duration>,
         meter: &HandlerMeter,
     ) -> (Self, T) {
@@ -127,7 +127,7 @@ impl Context {
     ) -> Self {
         let mut context = recycled.unwrap_or_else(|| {
             let mut state = ContextState::new(method, Arc::clone(peer), deadline);
-            state.turn = Some(Turn::default());
+            state.slot = Some(DispatchSlot::default());
             Self::with(state)
         });
         // Always succeeds, because a new or recycled context has no clones.
@@ -162,8 +162,8 @@ impl Context {
         let inner = Arc::get_mut(&mut self.state)?;
         inner.entries = Entries::default();
         inner.metadata.take();
-        inner.abandoned = Abandoned::default();
-        inner.turn = Some(Turn::default());
+        inner.abandoned = CancelFlag::default();
+        inner.slot = Some(DispatchSlot::default());
         Some(self)
     }
 
@@ -172,8 +172,8 @@ impl Context {
     /// A node stream delivers one request at a time, in the order in which the client sent them, unless the handler
     /// calls `release`. Over plain gRPC, requests run concurrently, and `release` does nothing.
     pub fn release(&self) {
-        if let Some(turn) = &self.state.turn {
-            turn.end();
+        if let Some(slot) = &self.state.slot {
+            slot.end();
             KeptTurn::release();
         }
     }
@@ -211,8 +211,8 @@ impl Context {
 
     /// Returns `Ready` once [`release`](Self::release) has been called.
     pub(crate) fn poll_released(&self, cx: &mut std::task::Context<'_>) -> Poll<()> {
-        match &self.state.turn {
-            Some(turn) => turn.poll_over(cx),
+        match &self.state.slot {
+            Some(slot) => slot.poll_released(cx),
             None => Poll::Pending,
         }
     }
@@ -271,8 +271,8 @@ impl Context {
     /// through its URI or the rule of [`SystemBuilder::identify_by`](crate::SystemBuilder::identify_by). A host name
     /// cannot prove the id of a non-member.
     pub fn claimed_id(&self) -> Option<NodeId> {
-        let stranger = || self.extensions().get().map(|&Stranger(id)| id);
-        self.peer().or_else(stranger)
+        let non_member = || self.extensions().get().map(|&NonMember(id)| id);
+        self.peer().or_else(non_member)
     }
 
     /// Returns the current members of this server's [`System`](crate::System), including this process. Returns `None`
@@ -289,7 +289,7 @@ impl Context {
     /// [configuration](crate::System::configuration).
     pub fn caller(&self) -> Option<&Node> {
         let caller = self.state.peer.extensions.get();
-        caller.map(|Caller(node)| node)
+        caller.map(|CallbackNode(node)| node)
     }
 
     /// Returns the caller's IP address and port, or `None` for other connections, such as in-memory ones.
@@ -387,10 +387,10 @@ impl Context {
     }
 
     /// Marks the call as cancelled by its caller, and aborts its request stream.
-    pub(crate) fn abandon(&self) {
+    pub(crate) fn cancel(&self) {
         self.state.abandoned.set();
         if let Some(requests) = &self.state.requests {
-            requests.break_off();
+            requests.abort();
         }
     }
 
@@ -408,8 +408,8 @@ impl ContextState {
             entries: Entries::default(),
             metadata: OnceLock::new(),
             deadline,
-            abandoned: Abandoned::default(),
-            turn: None,
+            abandoned: CancelFlag::default(),
+            slot: None,
             requests: None,
             timer: HandlerTimer::default(),
         }
@@ -437,12 +437,12 @@ impl Served for ContextState {
 
 /// A cancellation flag. Unlike a `CancellationToken`, it does not allocate.
 #[derive(Debug, Default)]
-struct Abandoned {
+struct CancelFlag {
     is_set: AtomicBool,
     set: Notify,
 }
 
-impl Abandoned {
+impl CancelFlag {
     fn set(&self) {
         self.is_set.store(true, Ordering::Release);
         self.set.notify_waiters();
@@ -463,20 +463,20 @@ impl Abandoned {
 
 /// The in-order dispatch slot of a node stream. The next request waits until the handler returns or releases the slot.
 #[derive(Debug, Default)]
-struct Turn {
-    is_over: AtomicBool,
+struct DispatchSlot {
+    is_released: AtomicBool,
     next: AtomicWaker,
 }
 
-impl Turn {
+impl DispatchSlot {
     fn end(&self) {
-        self.is_over.store(true, Ordering::Release);
+        self.is_released.store(true, Ordering::Release);
         self.next.wake();
     }
 
-    fn poll_over(&self, cx: &mut std::task::Context<'_>) -> Poll<()> {
+    fn poll_released(&self, cx: &mut std::task::Context<'_>) -> Poll<()> {
         self.next.register(cx.waker());
-        if self.is_over.load(Ordering::Acquire) {
+        if self.is_released.load(Ordering::Acquire) {
             Poll::Ready(())
         } else {
             Poll::Pending

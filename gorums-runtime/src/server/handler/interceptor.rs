@@ -12,7 +12,7 @@ use tonic::metadata::MetadataMap;
 
 use super::context::Context;
 use crate::rpc::{AnyMessage, Method, MethodDescriptor};
-use crate::server::request::panicked_at_once;
+use crate::server::request::panicked_before_handler;
 use crate::util::{debug_fields, guarded};
 
 /// Middleware that wraps each call on a server. It can act before the handler, after it, or instead of it.
@@ -74,7 +74,7 @@ pub trait ServerInterceptor: Send + Sync + 'static {
 pub(crate) static UNKNOWN: MethodDescriptor = MethodDescriptor::new("/unknown/Unknown");
 
 /// A dyn-compatible [`ServerInterceptor`].
-trait Erased: Send + Sync {
+trait DynInterceptor: Send + Sync {
     fn intercept<'a>(
         &'a self,
         call: ServerCall,
@@ -82,7 +82,7 @@ trait Erased: Send + Sync {
     ) -> BoxFuture<'a, Result<AnyMessage, Status>>;
 }
 
-impl<I: ServerInterceptor> Erased for I {
+impl<I: ServerInterceptor> DynInterceptor for I {
     fn intercept<'a>(
         &'a self,
         call: ServerCall,
@@ -101,7 +101,7 @@ type Innermost<R> =
 
 /// The rest of the interceptor chain, followed by the handler.
 pub struct Next<'a> {
-    rest: &'a [Arc<dyn Erased>],
+    rest: &'a [Arc<dyn DynInterceptor>],
     handler: Handler,
 }
 
@@ -126,12 +126,12 @@ debug_fields!(Next<'_>, |_| {});
 
 /// A non-empty interceptor chain, outermost first.
 #[derive(Clone)]
-pub(crate) struct Interceptors(Arc<Vec<Arc<dyn Erased>>>);
+pub(crate) struct Interceptors(Arc<Vec<Arc<dyn DynInterceptor>>>);
 
 impl Interceptors {
     /// Appends an interceptor, creating the chain if necessary.
-    pub(crate) fn push(before: &mut Option<Self>, interceptor: impl ServerInterceptor) {
-        let Self(interceptors) = before.get_or_insert_with(|| Self(Arc::default()));
+    pub(crate) fn push(chain: &mut Option<Self>, interceptor: impl ServerInterceptor) {
+        let Self(interceptors) = chain.get_or_insert_with(|| Self(Arc::default()));
         Arc::make_mut(interceptors).push(Arc::new(interceptor));
     }
 
@@ -149,9 +149,9 @@ impl Interceptors {
             }
             .boxed()
         };
-        let reply = context.scope(self.all(call, Box::new(handler))).await?;
+        let reply = context.scope(self.run(call, Box::new(handler))).await?;
         let reply = reply.downcast();
-        reply.map_err(|_| of_another_type("reply", context.method()))
+        reply.map_err(|_| wrong_type("reply", context.method()))
     }
 
     /// Runs a call to the unknown method `name` through the chain. Returns `rejection`, unless an interceptor returns a
@@ -160,23 +160,23 @@ impl Interceptors {
         interceptors: Option<Self>,
         context: Context,
         name: String,
-        refusal: Status,
+        rejection: Status,
     ) -> Status {
         let Some(interceptors) = interceptors else {
-            return refusal;
+            return rejection;
         };
-        let call = ServerCall::unknown(context, name.clone(), refusal.clone());
-        let handler = |call: ServerCall| async { call.into_parts().and(Err(refusal)) }.boxed();
-        match guarded(interceptors.all(call, Box::new(handler))).await {
+        let call = ServerCall::unknown(context, name.clone(), rejection.clone());
+        let handler = |call: ServerCall| async { call.into_parts().and(Err(rejection)) }.boxed();
+        match guarded(interceptors.run(call, Box::new(handler))).await {
             Ok(Err(status)) => status,
             Ok(Ok(_)) => Status::internal(format!(
                 "an interceptor replied to {name:?}, which is not a method of this server"
             )),
-            Err(panicked) => panicked_at_once(&UNKNOWN, &panicked),
+            Err(panicked) => panicked_before_handler(&UNKNOWN, &panicked),
         }
     }
 
-    async fn all(self, call: ServerCall, handler: Handler) -> Result<AnyMessage, Status> {
+    async fn run(self, call: ServerCall, handler: Handler) -> Result<AnyMessage, Status> {
         let next = Next {
             rest: &self.0,
             handler,
@@ -186,7 +186,7 @@ impl Interceptors {
 }
 
 /// Runs `handler` inside the interceptor chain, if there is one.
-pub(crate) fn within<M, R, F>(
+pub(crate) fn intercepted<M, R, F>(
     interceptors: Option<&Interceptors>,
     context: Context,
     request: Result<M::Request, Status>,
@@ -208,7 +208,7 @@ where
             let handler =
                 |context, request: Option<AnyMessage>| match request.map(AnyMessage::downcast) {
                     Some(Ok(request)) => handler(context, request).boxed(),
-                    _ => ready(Err(of_another_type("request", &M::DESCRIPTOR))).boxed(),
+                    _ => ready(Err(wrong_type("request", &M::DESCRIPTOR))).boxed(),
                 };
             let call = ServerCall::new(context, request);
             let interceptors = interceptors.clone();
@@ -218,7 +218,7 @@ where
 }
 
 /// Like [`intercepted`], for a client-streaming call. `handler` owns the request stream.
-pub(crate) fn within_of_stream<R, F>(
+pub(crate) fn intercepted_streaming<R, F>(
     interceptors: Option<&Interceptors>,
     context: Context,
     handler: impl FnOnce(Context) -> F + Send + 'static,
@@ -235,7 +235,7 @@ where
     interceptors.around(call, Box::new(handler)).boxed()
 }
 
-fn of_another_type(what: &str, method: &MethodDescriptor) -> Status {
+fn wrong_type(what: &str, method: &MethodDescriptor) -> Status {
     let method = method.full_name();
     Status::internal(format!(
         "an interceptor replaced the {what} of {method} with a message of another type"
@@ -266,11 +266,11 @@ impl ServerCall {
     }
 
     /// Creates a call to the unknown method `name`.
-    fn unknown(context: Context, name: String, refusal: Status) -> Self {
+    fn unknown(context: Context, name: String, rejection: Status) -> Self {
         Self {
             name: name.into(),
             method: None,
-            ..Self::new(context, Err(refusal))
+            ..Self::new(context, Err(rejection))
         }
     }
 

@@ -11,11 +11,13 @@ mod time_limit;
 mod timing;
 
 pub use context::Context;
-pub(crate) use interceptor::{Interceptors, UNKNOWN, within, within_of_stream};
+pub(crate) use interceptor::{Interceptors, UNKNOWN, intercepted, intercepted_streaming};
 pub use interceptor::{Next, ServerCall, ServerInterceptor};
 pub use reply::ReplySink;
-pub(crate) use reply::{Framing, ReplyStream, ResponseSink, failure, no_room, reply};
-pub(crate) use run::{Attended, guarded, panicked};
-pub(crate) use shared::Terms;
-pub(crate) use slow_poll::{Watch, watched};
-pub(crate) use time_limit::TimeLimit;
+pub(crate) use reply::{
+    ReplyEncoder, ReplyStream, ResponseSink, failure, reply, reply_budget_exceeded,
+};
+pub(crate) use run::{RunToCompletion, guarded, panicked};
+pub(crate) use shared::ServerShared;
+pub(crate) use slow_poll::{SlowPollDetector, timed_poll};
+pub(crate) use time_limit::HandlerTimeout;

@@ -13,11 +13,11 @@ use tonic::Status;
 
 use super::context::Context;
 use super::run::{guarded, panicked};
-use super::shared::Terms;
-use super::time_limit::TimeLimit;
+use super::shared::ServerShared;
+use super::time_limit::HandlerTimeout;
 use crate::rpc::status::{sendable, shortened};
 use crate::rpc::{AnyMessage, MessageSize, MethodDescriptor};
-use crate::server::limits::{Counted, Visit};
+use crate::server::limits::{QuotaGuard, Reservation};
 use crate::util::{Mutex, debug_fields, guard};
 use crate::wire::{Account, END, Frame, Head, MethodName, Queue, RpcStatus};
 
@@ -34,17 +34,17 @@ enum SinkTarget<T> {
     /// dropped when the call ends.
     Stream {
         queue: Arc<Queue>,
-        framing: Framing,
+        encoder: ReplyEncoder,
         context: Context,
-        more: Mutex<Option<oneshot::Sender<Status>>>,
+        done: Mutex<Option<oneshot::Sender<Status>>>,
     },
 }
 
 /// The sender for the replies of a plain gRPC call.
 pub(crate) struct ResponseSink {
-    replies: mpsc::Sender<Unsent>,
+    replies: mpsc::Sender<BufferedReply>,
     unread: Arc<Account>,
-    most: MessageSize,
+    max: MessageSize,
 }
 
 impl<T: Message + 'static> From<ResponseSink> for ReplySink<T> {
@@ -60,20 +60,20 @@ impl<T> ReplySink<T> {
     /// Returns a sink on a node stream, and a future that ends when the sink is dropped or fails to send a reply.
     pub(crate) fn on_stream(
         context: Context,
-        framing: Framing,
+        encoder: ReplyEncoder,
         queue: Arc<Queue>,
     ) -> (
         Self,
         impl Future<Output = Result<(), Status>> + Send + use<T>,
     ) {
-        let (more, emptied) = oneshot::channel();
+        let (done, finished) = oneshot::channel();
         let sink = Self(SinkTarget::Stream {
             queue,
-            framing,
+            encoder,
             context,
-            more: Mutex::new(Some(more)),
+            done: Mutex::new(Some(done)),
         });
-        (sink, emptied.map(|failed| failed.map_or(Ok(()), Err)))
+        (sink, finished.map(|failed| failed.map_or(Ok(()), Err)))
     }
 }
 
@@ -95,22 +95,22 @@ impl<T: Message> ReplySink<T> {
             SinkTarget::Response(response, any) => response.send(any(reply)).await,
             SinkTarget::Stream {
                 queue,
-                framing,
+                encoder,
                 context,
-                more,
+                done,
             } => {
-                let has_ended = more.lock().as_ref().is_none_or(oneshot::Sender::is_closed);
+                let has_ended = done.lock().as_ref().is_none_or(oneshot::Sender::is_closed);
                 if has_ended || context.is_cancelled() {
                     return Err(cancelled());
                 }
                 // This may run in a spawned task, so a panic while encoding must be reported to the call explicitly.
                 let mut frame = Frame::default();
-                guard(|| framing.reply(&reply, &mut frame))
-                    .unwrap_or_else(|it| Err(panicked(framing.method, &it)))
+                guard(|| encoder.reply(&reply, &mut frame))
+                    .unwrap_or_else(|it| Err(panicked(encoder.method, &it)))
                     .inspect_err(|status| {
-                        let mut more = more.lock();
+                        let mut done = done.lock();
                         // Fails only if the call has ended.
-                        let _ = more.take().map(|more| more.send(status.clone()));
+                        let _ = done.take().map(|done| done.send(status.clone()));
                     })?;
                 tokio::select! {
                     biased;
@@ -131,11 +131,11 @@ impl ResponseSink {
             () = self.unread.until_room() => {}
             () = self.replies.closed() => return Err(cancelled()),
         }
-        let room = self.replies.reserve().await.map_err(|_| cancelled())?;
+        let permit = self.replies.reserve().await.map_err(|_| cancelled())?;
         let bytes = reply.encoded_len();
-        let checked = self.most.check("reply", bytes);
-        room.send(match &checked {
-            Ok(()) => (Ok(reply), Some(Counted::new(&self.unread, bytes))),
+        let checked = self.max.check("reply", bytes);
+        permit.send(match &checked {
+            Ok(()) => (Ok(reply), Some(Reservation::new(&self.unread, bytes))),
             Err(status) => (Err(status.clone()), None),
         });
         checked
@@ -147,36 +147,36 @@ fn cancelled() -> Status {
 }
 
 /// A buffered reply or status. A reply reserves its size in the client's byte budget.
-type Unsent = (Result<AnyMessage, Status>, Option<Counted>);
+type BufferedReply = (Result<AnyMessage, Status>, Option<Reservation>);
 
 /// The replies and final status of a server-streaming plain gRPC call.
 pub(crate) struct ReplyStream {
-    replies: mpsc::Receiver<Unsent>,
+    replies: mpsc::Receiver<BufferedReply>,
     context: Context,
-    limit: Option<TimeLimit>,
+    limit: Option<HandlerTimeout>,
     /// Keeps the byte budget of the client's address alive.
-    _visit: Visit,
+    _quota: QuotaGuard,
 }
 
 impl ReplyStream {
     /// Spawns the handler that `handle` returns. `limit` is the handler timeout.
     pub(crate) fn start(
         context: Context,
-        terms: &Arc<Terms>,
+        shared: &Arc<ServerShared>,
         limit: Option<Duration>,
         handle: impl FnOnce(ResponseSink) -> BoxFuture<'static, Result<(), Status>>,
     ) -> Self {
         let (sender, replies) = mpsc::channel(ReplySink::<()>::CAPACITY);
-        let visit = terms.peers.visit(context.peer_address(), &terms.limits);
+        let quota = shared.quotas.quota(context.peer_address(), &shared.limits);
         let handler = handle(ResponseSink {
             replies: sender.clone(),
-            unread: Arc::clone(&visit.unread),
-            most: terms.max_message_size,
+            unread: Arc::clone(&quota.unread),
+            max: shared.max_message_size,
         });
-        let handler = terms.count_if_cancelled(&context, handler);
+        let handler = shared.count_if_cancelled(&context, handler);
         let handler = guarded(context.method(), handler);
         // A separate task lets the handler run even while the client is not reading.
-        terms.handlers.spawn(async move {
+        shared.handlers.spawn(async move {
             if let Err(status) = handler.await {
                 // Fails only if the call was cancelled.
                 let _ = sender.send((Err(status), None)).await;
@@ -185,8 +185,8 @@ impl ReplyStream {
         Self {
             replies,
             context,
-            limit: limit.map(TimeLimit::new),
-            _visit: visit,
+            limit: limit.map(HandlerTimeout::new),
+            _quota: quota,
         }
     }
 }
@@ -199,7 +199,7 @@ impl Stream for ReplyStream {
         cx: &mut std::task::Context<'_>,
     ) -> Poll<Option<Self::Item>> {
         if let Some(limit) = &mut self.limit
-            && let Poll::Ready(status) = limit.poll_over(cx)
+            && let Poll::Ready(status) = limit.poll_expired(cx)
         {
             self.replies.close();
             return Poll::Ready(Some(Err(status)));
@@ -211,13 +211,13 @@ impl Stream for ReplyStream {
 
 impl Drop for ReplyStream {
     fn drop(&mut self) {
-        self.context.abandon();
+        self.context.cancel();
     }
 }
 
 /// Encoder for the replies and errors of one node stream call.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Framing {
+pub(crate) struct ReplyEncoder {
     pub(crate) number: u64,
     pub(crate) method: &'static MethodDescriptor,
     pub(crate) max_message_size: MessageSize,
@@ -225,7 +225,7 @@ pub(crate) struct Framing {
     pub(crate) extended: bool,
 }
 
-impl Framing {
+impl ReplyEncoder {
     /// Encodes `reply` into `frame` and checks its size.
     #[inline]
     pub(crate) fn reply(self, reply: &impl Message, frame: &mut Frame) -> Result<(), Status> {
@@ -303,12 +303,12 @@ pub(crate) fn reply(queue: &Queue, frame: &Frame) -> Result<(), Status> {
     if queue.push_reply(frame) {
         Ok(())
     } else {
-        Err(no_room())
+        Err(reply_budget_exceeded())
     }
 }
 
 /// Returns the error for a reply that exceeds the client's reply budget.
-pub(crate) fn no_room() -> Status {
+pub(crate) fn reply_budget_exceeded() -> Status {
     Status::resource_exhausted(
         "the client has too many unread replies; read them sooner, or make fewer calls at once",
     )

@@ -11,8 +11,8 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
 use super::context::Context;
-use super::slow_poll::watched;
-use super::time_limit::TimeLimit;
+use super::slow_poll::timed_poll;
+use super::time_limit::HandlerTimeout;
 use crate::observe::telemetry;
 use crate::rpc::{AnyMessage, MethodDescriptor};
 use crate::util::{self, Panicked, guard};
@@ -20,17 +20,17 @@ use crate::util::{self, Panicked, guard};
 /// A handler future with an optional timeout, which is spawned if it is dropped unfinished.
 ///
 /// Dropping it cancels the context, but not the handler, which could otherwise leave an update half done.
-pub(crate) struct Attended {
+pub(crate) struct RunToCompletion {
     context: Context,
     /// `None` once the handler has finished.
     handler: Option<Handler>,
-    limit: Option<TimeLimit>,
+    limit: Option<HandlerTimeout>,
     tracked: TaskTrackerToken,
 }
 
 type Handler = BoxFuture<'static, Result<AnyMessage, Status>>;
 
-impl Attended {
+impl RunToCompletion {
     pub(crate) fn new(
         context: Context,
         limit: Option<Duration>,
@@ -39,7 +39,7 @@ impl Attended {
     ) -> Self {
         Self {
             tracked,
-            limit: limit.map(TimeLimit::new),
+            limit: limit.map(HandlerTimeout::new),
             handler: Some(handler),
             context,
         }
@@ -64,7 +64,7 @@ pub(crate) fn panicked(method: &MethodDescriptor, panicked: &Panicked) -> Status
     Status::internal(format!("the handler of {method} panicked: {message}"))
 }
 
-impl Future for Attended {
+impl Future for RunToCompletion {
     type Output = Result<AnyMessage, Status>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut std::task::Context<'_>) -> Poll<Self::Output> {
@@ -73,25 +73,25 @@ impl Future for Attended {
             panic!("a handler was polled after it ended");
         };
         // Unwind safety is left to the replica's own locks.
-        let polled = guard(|| watched(method, || handler.poll_unpin(cx)));
+        let polled = guard(|| timed_poll(method, || handler.poll_unpin(cx)));
         let polled = polled.unwrap_or_else(|it| Poll::Ready(Err(panicked(method, &it))));
         if polled.is_ready() {
             self.handler = None;
             return polled;
         }
         match &mut self.limit {
-            Some(limit) => limit.poll_over(cx).map(Err),
+            Some(limit) => limit.poll_expired(cx).map(Err),
             None => Poll::Pending,
         }
     }
 }
 
-impl Drop for Attended {
+impl Drop for RunToCompletion {
     fn drop(&mut self) {
         let Some(handler) = self.handler.take() else {
             return;
         };
-        self.context.abandon();
+        self.context.cancel();
         // Without a runtime, the server is gone and the handler cannot continue.
         if let Ok(runtime) = Handle::try_current() {
             let handler = guarded(self.context.method(), handler);

@@ -10,13 +10,13 @@ use super::context::Context;
 use super::interceptor::Interceptors;
 use crate::observe::metrics::ServerMeter;
 use crate::rpc::{InstanceId, MessageSize};
-use crate::server::limits::{Peers, StreamLimits};
+use crate::server::limits::{AddressQuotas, StreamLimits};
 use crate::server::peer::Members;
 
 /// A server's limits, identity and interceptors, shared by both transports.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Terms {
-    pub(crate) peers: Peers,
+pub(crate) struct ServerShared {
+    pub(crate) quotas: AddressQuotas,
     /// Tracks running handlers, including those whose caller has left, so that shutdown can wait for them.
     pub(crate) handlers: TaskTracker,
     pub(crate) limits: StreamLimits,
@@ -28,7 +28,7 @@ pub(crate) struct Terms {
     pub(crate) meter: ServerMeter,
 }
 
-impl Terms {
+impl ServerShared {
     /// Wraps a plain gRPC `handler` so that, once its call is cancelled, it counts against the client's address.
     pub(crate) fn count_if_cancelled<T: Send + 'static>(
         self: &Arc<Self>,
@@ -38,12 +38,12 @@ impl Terms {
         let Some(address) = context.peer_address() else {
             return handler;
         };
-        let (terms, context) = (Arc::clone(self), context.clone());
+        let (shared, context) = (Arc::clone(self), context.clone());
         Box::pin(async move {
             match select(handler, pin!(context.cancelled())).await {
                 Either::Left((outcome, _)) => outcome,
                 Either::Right(((), handler)) => {
-                    let _visit = terms.peers.add_cancelled_handler(address, &terms.limits);
+                    let _quota = shared.quotas.add_cancelled_handler(address, &shared.limits);
                     handler.await
                 }
             }

@@ -7,10 +7,10 @@ use crate::observe::telemetry;
 use crate::rpc::MethodDescriptor;
 
 /// A poll that takes this long is logged, because it starves the other tasks on its thread.
-const LONG: Duration = Duration::from_millis(100);
+const SLOW_POLL_THRESHOLD: Duration = Duration::from_millis(100);
 
 /// Runs `poll`, and logs `method` if the poll is slow.
-pub(crate) fn watched<T>(method: &MethodDescriptor, poll: impl FnOnce() -> T) -> T {
+pub(crate) fn timed_poll<T>(method: &MethodDescriptor, poll: impl FnOnce() -> T) -> T {
     let start = Instant::now();
     let polled = poll();
     report(method, start.elapsed());
@@ -18,7 +18,7 @@ pub(crate) fn watched<T>(method: &MethodDescriptor, poll: impl FnOnce() -> T) ->
 }
 
 fn report(method: &MethodDescriptor, time: Duration) {
-    if time >= LONG {
+    if time >= SLOW_POLL_THRESHOLD {
         telemetry::blocked(method, time);
     }
 }
@@ -28,7 +28,7 @@ fn report(method: &MethodDescriptor, time: Duration) {
 /// Many handlers take under a microsecond, so timing each poll is too expensive. The detector times whole batches, and
 /// switches to single polls after a slow batch that involved several methods.
 #[derive(Debug, Default)]
-pub(crate) struct Watch {
+pub(crate) struct SlowPollDetector {
     since: Option<Instant>,
     polled: Polled,
     measures_each: bool,
@@ -43,7 +43,7 @@ enum Polled {
     Several,
 }
 
-impl Watch {
+impl SlowPollDetector {
     /// Starts timing a batch.
     #[inline]
     pub(crate) fn start(&mut self) {
@@ -53,7 +53,7 @@ impl Watch {
 
     /// Records that a handler of `method` was polled.
     #[inline]
-    pub(crate) fn note(&mut self, method: &'static MethodDescriptor) {
+    pub(crate) fn record(&mut self, method: &'static MethodDescriptor) {
         self.polled = match self.polled {
             Polled::None => Polled::One(method),
             Polled::One(other) if ptr::eq(other, method) => return,
@@ -71,7 +71,7 @@ impl Watch {
         let time = self.since.take().map_or(Duration::ZERO, |it| it.elapsed());
         match self.polled {
             Polled::One(method) => report(method, time),
-            Polled::Several => self.measures_each |= time >= LONG,
+            Polled::Several => self.measures_each |= time >= SLOW_POLL_THRESHOLD,
             Polled::None => {}
         }
     }

@@ -10,13 +10,13 @@ use crate::rpc::{Alarm, Deadline};
 
 /// A timeout that fails a call, but lets its handler run to completion.
 #[derive(Debug)]
-pub(crate) struct TimeLimit {
+pub(crate) struct HandlerTimeout {
     time: Duration,
     /// `None` once the timeout has expired.
     alarm: Option<Alarm>,
 }
 
-impl TimeLimit {
+impl HandlerTimeout {
     /// Starts the timeout.
     pub(crate) fn new(time: Duration) -> Self {
         Self {
@@ -26,12 +26,12 @@ impl TimeLimit {
     }
 
     /// Returns whether the timeout has expired and been reported.
-    pub(crate) fn is_over(&self) -> bool {
+    pub(crate) fn has_expired(&self) -> bool {
         self.alarm.is_none()
     }
 
     /// Returns the status for the caller when the timeout expires. Stays pending afterwards.
-    pub(crate) fn poll_over(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
+    pub(crate) fn poll_expired(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
         let Some(alarm) = &mut self.alarm else {
             return Poll::Pending;
         };

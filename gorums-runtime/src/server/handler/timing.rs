@@ -22,9 +22,9 @@ pin_project! {
         fn drop(this: Pin<&mut Self>) {
             let this = this.project();
             let (began, code) = match *this.state {
-                State::Waits(began) => (began, Code::Cancelled),
+                State::Idle(began) => (began, Code::Cancelled),
                 // The handler panicked.
-                State::Runs(began) => (began, Code::Internal),
+                State::Polling(began) => (began, Code::Internal),
                 State::Ended => return,
             };
             if let (Some(began), Some(timer)) = (began, this.handler.timer()) {
@@ -37,8 +37,8 @@ pin_project! {
 /// The state of a handler, with its start time if metrics are enabled.
 #[derive(Clone, Copy)]
 enum State {
-    Waits(Option<Began>),
-    Runs(Option<Began>),
+    Idle(Option<Began>),
+    Polling(Option<Began>),
     Ended,
 }
 
@@ -52,7 +52,7 @@ impl<F> Timed<F> {
         let began = handler.timer().and_then(|timer| timer.began());
         Self {
             handler,
-            state: State::Waits(began),
+            state: State::Idle(began),
         }
     }
 }
@@ -63,14 +63,14 @@ impl<T, F: Future<Output = Result<T, Status>>> Future for Timed<F> {
     #[inline]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let mut this = self.project();
-        let State::Waits(began) = *this.state else {
+        let State::Idle(began) = *this.state else {
             return this.handler.poll(cx);
         };
-        *this.state = State::Runs(began);
+        *this.state = State::Polling(began);
         let polled = this.handler.as_mut().poll(cx);
         *this.state = match &polled {
             // Only handlers that finish in their first poll may skip timing.
-            Poll::Pending => State::Waits(began.map(|began| match began {
+            Poll::Pending => State::Idle(began.map(|began| match began {
                 Began::Untimed => Began::At(Instant::now()),
                 timed => timed,
             })),

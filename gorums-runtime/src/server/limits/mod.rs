@@ -4,8 +4,8 @@ mod per_address;
 mod reject_delay;
 mod stall;
 
-pub(crate) use per_address::{Counted, Peers, Visit};
-pub(crate) use reject_delay::RefusedStreams;
+pub(crate) use per_address::{AddressQuotas, QuotaGuard, Reservation};
+pub(crate) use reject_delay::RejectDelay;
 pub(crate) use stall::{ChunkedBody, MAX_UNCHUNKED_BYTES, PolledFrame, ResponseSource, trailers};
 
 use std::time::Duration;

@@ -15,23 +15,23 @@ const MAX_CANCELLED_HANDLERS: usize = 16_384;
 
 /// The resource usage of all active IP addresses. Clones share the table.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Peers(Arc<Mutex<HashMap<IpAddr, PeerEntry>>>);
+pub(crate) struct AddressQuotas(Arc<Mutex<HashMap<IpAddr, AddressEntry>>>);
 
 #[derive(Debug)]
-struct PeerEntry {
+struct AddressEntry {
     /// The client of each open stream.
     streams: Vec<Client>,
     cancelled_handlers: usize,
     /// The number of live [`QuotaGuard`]s. The entry is removed when it reaches zero.
-    visits: usize,
+    guards: usize,
     unread: Arc<Account>,
     backlog: Arc<Account>,
 }
 
 /// A guard that keeps an address's entry alive for the duration of a stream or call.
 #[derive(Debug)]
-pub(crate) struct Visit {
-    peers: Peers,
+pub(crate) struct QuotaGuard {
+    quotas: AddressQuotas,
     peer: Option<IpAddr>,
     usage: Usage,
     /// The address's budget for unread replies.
@@ -50,7 +50,7 @@ enum Usage {
 
 /// Bytes charged to a budget until this value is dropped.
 #[derive(Debug)]
-pub(crate) struct Counted {
+pub(crate) struct Reservation {
     account: Arc<Account>,
     bytes: usize,
 }
@@ -63,7 +63,7 @@ enum Client {
     At(u16),
 }
 
-impl Peers {
+impl AddressQuotas {
     /// Admits a stream, or fails if the client or its address is at its stream limit. Clients without an IP address are
     /// not limited.
     pub(crate) fn admit(
@@ -71,25 +71,25 @@ impl Peers {
         address: Option<SocketAddr>,
         name: Option<u128>,
         limits: &StreamLimits,
-    ) -> Result<Visit, Status> {
-        let mut visit = self.visit(address, limits);
+    ) -> Result<QuotaGuard, Status> {
+        let mut quota = self.quota(address, limits);
         if let Some(address) = address
             && let Some(peer) = self.0.lock().get_mut(&address.ip())
         {
             let client = name.map_or(Client::At(address.port()), Client::Named);
             peer.check(client, address.ip(), limits)?;
             peer.streams.push(client);
-            visit.usage = Usage::Stream(client);
+            quota.usage = Usage::Stream(client);
         }
-        Ok(visit)
+        Ok(quota)
     }
 
     /// Returns the budgets of `address`. A client without an IP address gets new, unshared budgets.
-    pub(crate) fn visit(&self, address: Option<SocketAddr>, limits: &StreamLimits) -> Visit {
-        let new = || PeerEntry {
+    pub(crate) fn quota(&self, address: Option<SocketAddr>, limits: &StreamLimits) -> QuotaGuard {
+        let new = || AddressEntry {
             streams: Vec::new(),
             cancelled_handlers: 0,
-            visits: 0,
+            guards: 0,
             unread: Arc::new(Account::new(
                 limits.peer_reply_bytes,
                 limits.streams_per_address,
@@ -97,20 +97,20 @@ impl Peers {
             backlog: Arc::new(Account::new(limits.peer_backlog_bytes, 1)),
         };
         let peer = address.map(|address| address.ip());
-        let (mut peers, mut own);
+        let (mut quotas, mut own);
         let entry = match peer {
             Some(peer) => {
-                peers = self.0.lock();
-                peers.entry(peer).or_insert_with(new)
+                quotas = self.0.lock();
+                quotas.entry(peer).or_insert_with(new)
             }
             None => {
                 own = new();
                 &mut own
             }
         };
-        entry.visits += 1;
-        Visit {
-            peers: self.clone(),
+        entry.guards += 1;
+        QuotaGuard {
+            quotas: self.clone(),
             peer,
             usage: Usage::Call,
             unread: Arc::clone(&entry.unread),
@@ -123,13 +123,13 @@ impl Peers {
         &self,
         address: SocketAddr,
         limits: &StreamLimits,
-    ) -> Visit {
-        let mut visit = self.visit(Some(address), limits);
+    ) -> QuotaGuard {
+        let mut quota = self.quota(Some(address), limits);
         if let Some(entry) = self.0.lock().get_mut(&address.ip()) {
             entry.cancelled_handlers += 1;
-            visit.usage = Usage::CancelledHandler;
+            quota.usage = Usage::CancelledHandler;
         }
-        visit
+        quota
     }
 
     /// Rejects a new call if too many handlers of cancelled calls from `address` are still running.
@@ -155,11 +155,11 @@ impl Peers {
     }
 }
 
-impl PeerEntry {
+impl AddressEntry {
     /// Checks that `client` may open another stream.
     fn check(&self, client: Client, address: IpAddr, limits: &StreamLimits) -> Result<(), Status> {
         let of_client = self.streams.iter().filter(|it| **it == client).count();
-        let (whose, most, option) = if of_client >= limits.streams_per_peer {
+        let (whose, max, option) = if of_client >= limits.streams_per_peer {
             let whose = "this client has".to_owned();
             (whose, limits.streams_per_peer, "streams_per_peer")
         } else if self.streams.len() >= limits.streams_per_address {
@@ -169,12 +169,12 @@ impl PeerEntry {
             return Ok(());
         };
         Err(Status::resource_exhausted(format!(
-            "{whose} {most} streams open, which is the limit; close some, or raise StreamLimits::{option} at the server"
+            "{whose} {max} streams open, which is the limit; close some, or raise StreamLimits::{option} at the server"
         )))
     }
 }
 
-impl Counted {
+impl Reservation {
     pub(crate) fn new(account: &Arc<Account>, bytes: usize) -> Self {
         account.add(bytes);
         Self {
@@ -203,25 +203,25 @@ impl Counted {
 }
 
 /// An empty reservation in an unlimited budget.
-impl Default for Counted {
+impl Default for Reservation {
     fn default() -> Self {
         Self::new(&Arc::new(Account::new(usize::MAX, 1)), 0)
     }
 }
 
-impl Drop for Counted {
+impl Drop for Reservation {
     fn drop(&mut self) {
         self.account.subtract(self.bytes);
     }
 }
 
-impl Drop for Visit {
+impl Drop for QuotaGuard {
     fn drop(&mut self) {
         let Some(peer) = self.peer else {
             return;
         };
-        let mut peers = self.peers.0.lock();
-        if let Some(entry) = peers.get_mut(&peer) {
+        let mut quotas = self.quotas.0.lock();
+        if let Some(entry) = quotas.get_mut(&peer) {
             match self.usage {
                 Usage::Call => {}
                 Usage::Stream(client) => {
@@ -231,9 +231,9 @@ impl Drop for Visit {
                 }
                 Usage::CancelledHandler => entry.cancelled_handlers -= 1,
             }
-            entry.visits -= 1;
-            if entry.visits == 0 {
-                peers.remove(&peer);
+            entry.guards -= 1;
+            if entry.guards == 0 {
+                quotas.remove(&peer);
             }
         }
     }
@@ -251,33 +251,33 @@ mod tests {
     #[test]
     fn streams_are_limited_per_client() {
         let limits = StreamLimits::new().streams_per_peer(2);
-        let peers = Peers::default();
+        let quotas = AddressQuotas::default();
         for client in [None, Some(7)] {
-            let admit = || peers.admit(Some(ADDRESS), client, &limits);
-            let first = admit().expect("there is room");
-            let second = admit().expect("there is room");
+            let admit = || quotas.admit(Some(ADDRESS), client, &limits);
+            let first = admit().expect("below the limit");
+            let second = admit().expect("below the limit");
             let refused = admit().expect_err("it has two");
             assert!(
                 refused.message().contains("StreamLimits::streams_per_peer"),
                 "{refused}"
             );
-            let other = peers.admit(Some(ADDRESS), Some(8), &limits);
+            let other = quotas.admit(Some(ADDRESS), Some(8), &limits);
             other.expect("another client's");
             let elsewhere = SocketAddr::from(([10, 0, 0, 2], 1000));
-            let elsewhere = peers.admit(Some(elsewhere), None, &limits);
+            let elsewhere = quotas.admit(Some(elsewhere), None, &limits);
             elsewhere.expect("another address");
             drop(first);
             admit().expect("one has ended");
             drop(second);
         }
-        assert!(peers.0.lock().is_empty());
+        assert!(quotas.0.lock().is_empty());
     }
 
     #[test]
     fn streams_are_limited_per_address_across_client_names() {
         let limits = StreamLimits::new().streams_per_address(10);
-        let peers = Peers::default();
-        let admit = |name| peers.admit(Some(ADDRESS), Some(name), &limits);
+        let quotas = AddressQuotas::default();
+        let admit = |name| quotas.admit(Some(ADDRESS), Some(name), &limits);
         let streams: Vec<_> = (0..10).map(admit).collect();
         assert!(streams.iter().all(Result::is_ok));
         let refused = admit(10).expect_err("it has ten");

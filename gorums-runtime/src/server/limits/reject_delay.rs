@@ -8,39 +8,39 @@ use tokio::time::Instant;
 use crate::util::Mutex;
 
 /// The first delay. It doubles with each further rejection.
-const SHORTEST: Duration = Duration::from_millis(20);
+const MIN_DELAY: Duration = Duration::from_millis(20);
 
-const LONGEST: Duration = Duration::from_secs(2);
+const MAX_DELAY: Duration = Duration::from_secs(2);
 
 /// The rejection back-off of one connection. Some clients retry without back-off, such as a Go client whose id was
 /// taken by a newer process.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct RefusedStreams(Arc<Mutex<Option<Refusal>>>);
+pub(crate) struct RejectDelay(Arc<Mutex<Option<Rejection>>>);
 
 #[derive(Clone, Copy, Debug)]
-struct Refusal {
+struct Rejection {
     delay: Duration,
     /// When the rejection is sent.
-    told: Instant,
+    send_at: Instant,
 }
 
-impl RefusedStreams {
+impl RejectDelay {
     /// Records a rejection and returns when to send it. The delay grows until the client pauses for as long as the
     /// previous delay.
-    pub(crate) fn note(&self) -> Instant {
+    pub(crate) fn record(&self) -> Instant {
         let now = Instant::now();
         let mut last = self.0.lock();
         let delay = match *last {
             // Concurrent streams share one delay.
-            Some(last) if now < last.told => return last.told,
-            Some(last) if now - last.told < last.delay.max(SHORTEST) => {
-                (2 * last.delay).clamp(SHORTEST, LONGEST)
+            Some(last) if now < last.send_at => return last.send_at,
+            Some(last) if now - last.send_at < last.delay.max(MIN_DELAY) => {
+                (2 * last.delay).clamp(MIN_DELAY, MAX_DELAY)
             }
             _ => Duration::ZERO,
         };
-        let told = now + delay;
-        *last = Some(Refusal { delay, told });
-        told
+        let send_at = now + delay;
+        *last = Some(Rejection { delay, send_at });
+        send_at
     }
 }
 
@@ -51,12 +51,12 @@ mod tests {
     use super::*;
 
     /// Returns the delay of each rejection for a client that waits for `pause` between attempts.
-    async fn waits(refusals: usize, pause: Duration) -> Vec<Duration> {
-        let connection = RefusedStreams::default();
+    async fn waits(rejections: usize, pause: Duration) -> Vec<Duration> {
+        let connection = RejectDelay::default();
         let mut waits = Vec::new();
-        for _ in 0..refusals {
+        for _ in 0..rejections {
             let start = Instant::now();
-            sleep_until(connection.note()).await;
+            sleep_until(connection.record()).await;
             waits.push(start.elapsed());
             advance(pause).await;
         }
@@ -69,22 +69,22 @@ mod tests {
         assert_eq!(waits[0], Duration::ZERO);
         assert!(waits.is_sorted());
         assert!(
-            waits[5] > 10 * SHORTEST && waits[19] >= LONGEST,
+            waits[5] > 10 * MIN_DELAY && waits[19] >= MAX_DELAY,
             "{waits:?}"
         );
     }
 
     #[tokio::test(start_paused = true)]
     async fn client_with_backoff_is_not_delayed() {
-        let waits = waits(20, SHORTEST).await;
+        let waits = waits(20, MIN_DELAY).await;
         assert_eq!(waits, [Duration::ZERO; 20]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn concurrent_rejections_share_one_delay() {
-        let connection = RefusedStreams::default();
-        connection.note();
-        let together = [0; 10].map(|_| connection.note());
-        assert_eq!(together, [Instant::now() + SHORTEST; 10]);
+        let connection = RejectDelay::default();
+        connection.record();
+        let together = [0; 10].map(|_| connection.record());
+        assert_eq!(together, [Instant::now() + MIN_DELAY; 10]);
     }
 }

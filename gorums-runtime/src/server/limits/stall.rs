@@ -11,7 +11,7 @@ use http_body::{Body, Frame};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
-use super::per_address::Counted;
+use super::per_address::Reservation;
 use crate::util::Mutex;
 use crate::wire::Account;
 
@@ -52,7 +52,7 @@ struct State<S> {
     /// The part of the source's last data that HTTP/2 has not taken yet.
     unsent: Bytes,
     /// Charges `unsent` to the client's reply budget.
-    counted: Counted,
+    reservation: Reservation,
     /// Checks since HTTP/2 last polled the body. `None` while HTTP/2 is waiting for the source.
     checks_without_progress: Option<u32>,
 }
@@ -62,7 +62,7 @@ impl<S: ResponseSource> ChunkedBody<S> {
         let state = Arc::new(Mutex::new(State {
             source,
             unsent: Bytes::new(),
-            counted: Counted::new(budget, 0),
+            reservation: Reservation::new(budget, 0),
             checks_without_progress: Some(0),
         }));
         let watchdog = tokio::spawn(abort_on_stall(Arc::downgrade(&state), stall_timeout));
@@ -104,14 +104,14 @@ impl<S: ResponseSource> State<S> {
         }
         // HTTP/2 may hold a buffer of this size, so no copy is needed.
         self.unsent = data.split_off(data.len() - 1);
-        self.counted.set(self.unsent.len());
+        self.reservation.set(self.unsent.len());
         data
     }
 
     /// Copies the next chunk, because a slice would let HTTP/2 keep the whole buffer alive.
     fn copy_chunk(&mut self) -> Bytes {
         let len = (self.unsent.len() - 1).clamp(1, S::MAX_CHUNK_BYTES);
-        self.counted.set(self.unsent.len() - len);
+        self.reservation.set(self.unsent.len() - len);
         let chunk = Bytes::copy_from_slice(&self.unsent[..len]);
         self.unsent.advance(len);
         if self.unsent.is_empty() {
@@ -134,7 +134,7 @@ async fn abort_on_stall<S: ResponseSource>(state: Weak<Mutex<State<S>>>, timeout
             Some(checks @ ..STALL_CHECKS) => *checks += 1,
             Some(_) => {
                 state.unsent = Bytes::new();
-                state.counted.set(0);
+                state.reservation.set(0);
                 let message = format!("the client has not read its replies for {timeout:?}");
                 return state.source.abort(Status::resource_exhausted(message));
             }

@@ -8,7 +8,7 @@ use tonic::Status;
 
 #[cfg(feature = "_tls-any")]
 use super::address;
-use super::id_registry::{Claim, Claims, Process};
+use super::id_registry::{IdRegistry, Process, Registration};
 use crate::client::configuration::Membership;
 #[cfg(feature = "_tls-any")]
 use crate::net::io::InProcess;
@@ -29,7 +29,7 @@ struct SystemMembers {
     introduction: Introduction,
     /// The members as nodes, this process included.
     membership: Membership,
-    claims: Claims,
+    registry: IdRegistry,
     /// The rule that maps certificates to ids. Without TLS, claimed ids are trusted.
     #[cfg(feature = "_tls-any")]
     proof: Option<Proof>,
@@ -41,14 +41,14 @@ pub(crate) struct Member(pub(crate) NodeId);
 
 /// Request extension with the id of a caller that is not a member. With TLS, the id has been authenticated.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stranger(pub(crate) NodeId);
+pub(crate) struct NonMember(pub(crate) NodeId);
 
 /// The kind of caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Identity {
     Member(NodeId),
     /// The caller claims an id that is not, or not yet, a member's.
-    Stranger(NodeId),
+    NonMember(NodeId),
     Client,
 }
 
@@ -62,17 +62,17 @@ impl Members {
         Self(Some(Arc::new(SystemMembers {
             introduction,
             membership,
-            claims: Claims::default(),
+            registry: IdRegistry::default(),
             #[cfg(feature = "_tls-any")]
             proof,
         })))
     }
 
     /// Closes the streams that node `id` opened before it was added or removed, so that it reconnects in its new role.
-    pub(crate) fn review(&self, id: NodeId) {
+    pub(crate) fn close_stale_streams(&self, id: NodeId) {
         if let Some(system) = &self.0 {
             let is_member = || system.membership.now().contains(id);
-            system.claims.review(id, is_member);
+            system.registry.close_stale_streams(id, is_member);
         }
     }
 
@@ -97,10 +97,10 @@ impl Members {
             Some(claimed) => NodeId::new(claimed),
         };
         let Ok(node) = system.membership.now().node(claimed) else {
-            if system.believes(claimed, extensions) {
-                extensions.insert(Stranger(claimed));
+            if system.accepts_claim(claimed, extensions) {
+                extensions.insert(NonMember(claimed));
             }
-            return Ok(Identity::Stranger(claimed));
+            return Ok(Identity::NonMember(claimed));
         };
         #[cfg(feature = "_tls-any")]
         system.verify(&node.info().address(), extensions)?;
@@ -123,29 +123,32 @@ impl Members {
         identity: Identity,
         process: Process,
         end: &CancellationToken,
-    ) -> Result<Option<Claim>, Status> {
+    ) -> Result<Option<Registration>, Status> {
         let Some(system) = &self.0 else {
             return Ok(None);
         };
         let (id, claim) = match identity {
             Identity::Member(member) => {
-                let claim = system.claims.enter(member, process, end)?;
+                let claim = system.registry.register(member, process, end)?;
                 // The member is evidently up, so skip the back-off for our own stream to it.
                 if let Ok(node) = system.membership.now().node(member) {
                     node.stream().hurry();
                 }
                 (member, claim)
             }
-            Identity::Stranger(stranger) => (stranger, system.claims.enter_stranger(stranger, end)),
+            Identity::NonMember(non_member) => (
+                non_member,
+                system.registry.register_non_member(non_member, end),
+            ),
             Identity::Client => return Ok(None),
         };
         // The membership may have changed since `identify`.
-        self.review(id);
+        self.close_stale_streams(id);
         Ok(Some(claim))
     }
 
     /// Adds the server's id and cluster name to response headers.
-    pub(crate) fn introduce(&self, headers: &mut HeaderMap) {
+    pub(crate) fn add_identity(&self, headers: &mut HeaderMap) {
         if let Some(system) = &self.0 {
             system.introduction.add_to(headers);
         }
@@ -154,7 +157,7 @@ impl Members {
 
 impl SystemMembers {
     /// Returns whether to accept the id that a non-member claims.
-    fn believes(&self, claimed: NodeId, extensions: &Extensions) -> bool {
+    fn accepts_claim(&self, claimed: NodeId, extensions: &Extensions) -> bool {
         #[cfg(feature = "_tls-any")]
         if let Some(proof) = &self.proof {
             let presented: Option<&PeerCertificates> = extensions.get();

@@ -15,21 +15,21 @@ use crate::rpc::NodeId;
 use crate::util::Mutex;
 
 /// Min time between two log events about the same duplicate id.
-const INTERVAL: Duration = Duration::from_secs(60);
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Max number of superseded processes remembered per id.
-const MOST_DISPLACED: usize = 16;
+const MAX_SUPERSEDED: usize = 16;
 
 /// The open streams of clients that claim a node id. Clones share the registry.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Claims(Arc<Mutex<State>>);
+pub(super) struct IdRegistry(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
     /// The newest stream of each member.
     streams: HashMap<NodeId, Stream>,
     /// The streams whose claimed id is not a member's.
-    strangers: Vec<(NodeId, End)>,
+    non_members: Vec<(NodeId, CloseHandle)>,
     /// When a duplicate of each id was last logged.
     reported: HashMap<NodeId, Instant>,
 }
@@ -38,13 +38,13 @@ struct State {
 struct Stream {
     process: Process,
     /// Older processes with this id. They are rejected, or two processes would keep evicting each other.
-    displaced: Vec<Process>,
-    end: End,
+    superseded: Vec<Process>,
+    end: CloseHandle,
 }
 
 /// Handle that closes a stream and records the reason.
 #[derive(Clone, Debug)]
-struct End(Arc<(CancellationToken, OnceLock<Status>)>);
+struct CloseHandle(Arc<(CancellationToken, OnceLock<Status>)>);
 
 /// The process that opens a stream.
 #[derive(Clone, Copy, Debug)]
@@ -56,43 +56,43 @@ pub(crate) struct Process {
 
 /// A stream's entry in the registry, removed on drop.
 #[derive(Debug)]
-pub(crate) struct Claim {
-    claims: Claims,
+pub(crate) struct Registration {
+    registry: IdRegistry,
     node: NodeId,
     /// Whether the node was a member when the stream was opened.
     is_member: bool,
-    end: End,
+    end: CloseHandle,
 }
 
-impl Claims {
+impl IdRegistry {
     /// Registers a stream of `member` and closes its previous one. The exception is a previous stream of the same named
     /// process, which `NamedClients` handles. The registry closes the new stream by cancelling `end`.
     ///
     /// # Errors
     ///
     /// If a newer process with this id has an open stream.
-    pub(super) fn enter(
+    pub(super) fn register(
         &self,
         member: NodeId,
         process: Process,
         end: &CancellationToken,
-    ) -> Result<Claim, Status> {
+    ) -> Result<Registration, Status> {
         let mut state = self.0.lock();
-        let end = End::new(end);
+        let end = CloseHandle::new(end);
         let current = state.streams.get(&member).cloned();
-        let mut displaced = current
+        let mut superseded = current
             .as_ref()
-            .map_or_else(Vec::new, |it| it.displaced.clone());
+            .map_or_else(Vec::new, |it| it.superseded.clone());
         let rival = current.as_ref().filter(|it| !it.process.is(process));
-        let is_older = displaced.iter().any(|older| older.is(process));
+        let is_older = superseded.iter().any(|older| older.is(process));
         let is_reported = rival.is_some() && state.is_due(member);
         if !is_older {
-            displaced.extend(rival.map(|rival| rival.process));
-            let forgotten = displaced.len().saturating_sub(MOST_DISPLACED);
-            displaced.drain(..forgotten);
+            superseded.extend(rival.map(|rival| rival.process));
+            let forgotten = superseded.len().saturating_sub(MAX_SUPERSEDED);
+            superseded.drain(..forgotten);
             let stream = Stream {
                 process,
-                displaced,
+                superseded,
                 end: end.clone(),
             };
             state.streams.insert(member, stream);
@@ -107,8 +107,8 @@ impl Claims {
             let why = format!(
                 "two processes claim to be node {member}: the newer one {} has the id, the older one {} does not; \
                  stop one of them, or give it another id",
-                newer.place(),
-                older.place()
+                newer.location(),
+                older.location()
             );
             if is_reported {
                 telemetry::claimed_again(Some(member), &why);
@@ -120,24 +120,28 @@ impl Claims {
         if let Some(current) = current
             && (process.name.is_none() || !current.process.is(process))
         {
-            current.end.because(Status::aborted(format!(
+            current.end.close(Status::aborted(format!(
                 "another process {} has opened a stream as node {member}, which replaces this stream",
-                process.place()
+                process.location()
             )));
         }
-        Ok(self.claim(member, true, end))
+        Ok(self.registration(member, true, end))
     }
 
     /// Registers a stream whose claimed id is not a member's.
-    pub(super) fn enter_stranger(&self, node: NodeId, end: &CancellationToken) -> Claim {
-        let end = End::new(end);
-        self.0.lock().strangers.push((node, end.clone()));
-        self.claim(node, false, end)
+    pub(super) fn register_non_member(
+        &self,
+        node: NodeId,
+        end: &CancellationToken,
+    ) -> Registration {
+        let end = CloseHandle::new(end);
+        self.0.lock().non_members.push((node, end.clone()));
+        self.registration(node, false, end)
     }
 
-    fn claim(&self, node: NodeId, is_member: bool, end: End) -> Claim {
-        Claim {
-            claims: self.clone(),
+    fn registration(&self, node: NodeId, is_member: bool, end: CloseHandle) -> Registration {
+        Registration {
+            registry: self.clone(),
             node,
             is_member,
             end,
@@ -147,18 +151,18 @@ impl Claims {
     /// Closes the streams of `node` that were opened in a role (member or non-member) that it no longer has.
     ///
     /// Calls `is_member` under the lock, so that the last of several concurrent calls sees the latest membership.
-    pub(super) fn review(&self, node: NodeId, is_member: impl FnOnce() -> bool) {
+    pub(super) fn close_stale_streams(&self, node: NodeId, is_member: impl FnOnce() -> bool) {
         let mut state = self.0.lock();
         if is_member() {
-            for (_, end) in state.strangers.extract_if(.., |(it, _)| *it == node) {
-                end.because(Status::unavailable(format!(
+            for (_, end) in state.non_members.extract_if(.., |(it, _)| *it == node) {
+                end.close(Status::unavailable(format!(
                     "node {node} has become a member of this system; it has to open its stream again"
                 )));
             }
         } else {
             state.reported.remove(&node);
             if let Some(stream) = state.streams.remove(&node) {
-                stream.end.because(Status::permission_denied(format!(
+                stream.end.close(Status::permission_denied(format!(
                     "node {node} is no longer a member of this system"
                 )));
             }
@@ -170,7 +174,7 @@ impl State {
     /// Returns whether to log a duplicate of this id now.
     fn is_due(&mut self, member: NodeId) -> bool {
         let last = self.reported.get(&member);
-        let is_due = last.is_none_or(|last| last.elapsed() >= INTERVAL);
+        let is_due = last.is_none_or(|last| last.elapsed() >= LOG_INTERVAL);
         if is_due {
             self.reported.insert(member, Instant::now());
         }
@@ -178,13 +182,13 @@ impl State {
     }
 }
 
-impl End {
+impl CloseHandle {
     fn new(end: &CancellationToken) -> Self {
         Self(Arc::new((end.clone(), OnceLock::new())))
     }
 
     /// Closes the stream with `status`.
-    fn because(&self, status: Status) {
+    fn close(&self, status: Status) {
         let (end, why) = &*self.0;
         let _ = why.set(status);
         end.cancel();
@@ -206,7 +210,7 @@ impl Process {
     }
 
     /// Describes the process's address for error messages.
-    fn place(self) -> String {
+    fn location(self) -> String {
         match self.address {
             Some(address) => format!("at {address}"),
             None => "without an address".to_owned(),
@@ -214,7 +218,7 @@ impl Process {
     }
 }
 
-impl Claim {
+impl Registration {
     /// Returns whether the stream was opened by a member.
     pub(crate) fn is_member(&self) -> bool {
         self.is_member
@@ -226,10 +230,10 @@ impl Claim {
     }
 }
 
-impl Drop for Claim {
+impl Drop for Registration {
     fn drop(&mut self) {
-        let mut state = self.claims.0.lock();
-        state.strangers.retain(|(_, end)| !end.is(&self.end));
+        let mut state = self.registry.0.lock();
+        state.non_members.retain(|(_, end)| !end.is(&self.end));
         if let Entry::Occupied(stream) = state.streams.entry(self.node)
             && stream.get().end.is(&self.end)
         {
@@ -244,31 +248,31 @@ mod tests {
 
     use super::*;
 
-    fn enter(
-        claims: &Claims,
+    fn register(
+        registry: &IdRegistry,
         member: u32,
         name: Option<u128>,
         end: &CancellationToken,
-    ) -> Result<Claim, Status> {
+    ) -> Result<Registration, Status> {
         let process = Process {
             name,
             address: None,
         };
-        claims.enter(NodeId::new(member), process, end)
+        registry.register(NodeId::new(member), process, end)
     }
 
     #[test]
     fn new_stream_closes_old_one_only_if_from_another_process() {
-        let claims = Claims::default();
+        let registry = IdRegistry::default();
         let ends = [0; 4].map(|_| CancellationToken::new());
         let ended = || ends.each_ref().map(CancellationToken::is_cancelled);
-        let old = enter(&claims, 1, Some(1), &ends[0]).expect("the first");
+        let old = register(&registry, 1, Some(1), &ends[0]).expect("the first");
         assert!(old.end().is_none());
-        let _unrelated = enter(&claims, 2, Some(2), &ends[1]).expect("another member");
-        let same = enter(&claims, 1, Some(1), &ends[2]).expect("the same process");
+        let _unrelated = register(&registry, 2, Some(2), &ends[1]).expect("another member");
+        let same = register(&registry, 1, Some(1), &ends[2]).expect("the same process");
         assert!(same.end().is_none());
         assert_eq!(ended(), [false; 4]);
-        let new = enter(&claims, 1, Some(2), &ends[3]).expect("a newer process");
+        let new = register(&registry, 1, Some(2), &ends[3]).expect("a newer process");
         assert!(new.end().is_none());
         assert_eq!(ended(), [false, false, true, false]);
         let status = same.end().expect("it has ended");
@@ -277,41 +281,41 @@ mod tests {
         drop((old, same));
         assert!(new.end().is_none());
         drop(new);
-        assert_eq!(claims.0.lock().streams.len(), 1);
+        assert_eq!(registry.0.lock().streams.len(), 1);
     }
 
     #[test]
     fn superseded_process_is_rejected_until_newer_one_disconnects() {
-        let claims = Claims::default();
+        let registry = IdRegistry::default();
         let end = CancellationToken::new();
-        let _old = enter(&claims, 1, Some(1), &CancellationToken::new()).expect("the first");
-        let new = enter(&claims, 1, Some(2), &end).expect("a newer process");
-        let refused = enter(&claims, 1, Some(1), &CancellationToken::new());
+        let _old = register(&registry, 1, Some(1), &CancellationToken::new()).expect("the first");
+        let new = register(&registry, 1, Some(2), &end).expect("a newer process");
+        let refused = register(&registry, 1, Some(1), &CancellationToken::new());
         assert_eq!(
             refused.expect_err("it is older").code(),
             Code::AlreadyExists
         );
-        let next = enter(&claims, 1, Some(2), &end).expect("the newer one's next stream");
-        let refused = enter(&claims, 1, Some(1), &CancellationToken::new());
+        let next = register(&registry, 1, Some(2), &end).expect("the newer one's next stream");
+        let refused = register(&registry, 1, Some(1), &CancellationToken::new());
         assert_eq!(
             refused.expect_err("it is older").code(),
             Code::AlreadyExists
         );
         assert!(!end.is_cancelled() && next.end().is_none());
         drop((new, next));
-        enter(&claims, 1, Some(1), &CancellationToken::new()).expect("nobody else has the id");
+        register(&registry, 1, Some(1), &CancellationToken::new()).expect("the id is free");
     }
 
     #[test]
     fn unnamed_processes_are_identified_by_connection() {
-        let claims = Claims::default();
+        let registry = IdRegistry::default();
         let ends = [0; 5].map(|_| CancellationToken::new());
         let at = |port: u16, end| {
             let process = Process {
                 name: None,
                 address: Some(([10, 0, 0, 1], port).into()),
             };
-            claims.enter(NodeId::new(1), process, end)
+            registry.register(NodeId::new(1), process, end)
         };
         let _old = at(1, &ends[0]).expect("the first");
         let _next = at(1, &ends[1]).expect("the same process");
@@ -323,15 +327,15 @@ mod tests {
             [true, true, false, false, false]
         );
         drop(new);
-        at(1, &ends[4]).expect("nobody else has the id");
+        at(1, &ends[4]).expect("the id is free");
     }
 
     #[test]
     fn unnamed_processes_without_address_are_distinct() {
-        let claims = Claims::default();
+        let registry = IdRegistry::default();
         let ends = [0; 2].map(|_| CancellationToken::new());
-        let _old = enter(&claims, 1, None, &ends[0]).expect("the first");
-        let _new = enter(&claims, 1, None, &ends[1]).expect("a newer process");
+        let _old = register(&registry, 1, None, &ends[0]).expect("the first");
+        let _new = register(&registry, 1, None, &ends[1]).expect("a newer process");
         assert!(ends[0].is_cancelled());
     }
 
@@ -341,41 +345,41 @@ mod tests {
         let (member, other) = (NodeId::new(1), NodeId::new(2));
         let due = [member, member, other].map(|member| state.is_due(member));
         assert_eq!(due, [true, false, true]);
-        tokio::time::advance(INTERVAL).await;
+        tokio::time::advance(LOG_INTERVAL).await;
         assert_eq!([0; 2].map(|_| state.is_due(member)), [true, false]);
     }
 
     #[test]
     fn removing_a_member_closes_its_stream() {
-        let claims = Claims::default();
+        let registry = IdRegistry::default();
         let end = CancellationToken::new();
-        let claim = enter(&claims, 1, None, &end).expect("the first");
-        claims.review(NodeId::new(2), || false);
+        let registration = register(&registry, 1, None, &end).expect("the first");
+        registry.close_stale_streams(NodeId::new(2), || false);
         assert!(!end.is_cancelled());
-        claims.review(NodeId::new(1), || false);
+        registry.close_stale_streams(NodeId::new(1), || false);
         assert!(end.is_cancelled());
-        let status = claim.end().expect("it has ended");
+        let status = registration.end().expect("it has ended");
         assert_eq!(status.code(), Code::PermissionDenied);
     }
 
     #[test]
     fn adding_a_member_closes_its_non_member_streams() {
-        let claims = Claims::default();
+        let registry = IdRegistry::default();
         let ends = [0; 3].map(|_| CancellationToken::new());
         let (node, other) = (NodeId::new(1), NodeId::new(2));
-        let claim = claims.enter_stranger(node, &ends[0]);
-        drop(claims.enter_stranger(node, &ends[1]));
-        let unrelated = claims.enter_stranger(other, &ends[2]);
-        assert!(claim.end().is_none());
-        claims.review(node, || true);
+        let registration = registry.register_non_member(node, &ends[0]);
+        drop(registry.register_non_member(node, &ends[1]));
+        let unrelated = registry.register_non_member(other, &ends[2]);
+        assert!(registration.end().is_none());
+        registry.close_stale_streams(node, || true);
         assert_eq!(
             ends.each_ref().map(CancellationToken::is_cancelled),
             [true, false, false]
         );
-        let status = claim.end().expect("it has ended");
+        let status = registration.end().expect("it has ended");
         assert_eq!(status.code(), Code::Unavailable);
         assert!(unrelated.end().is_none());
-        drop((claim, unrelated));
-        assert!(claims.0.lock().strangers.is_empty());
+        drop((registration, unrelated));
+        assert!(registry.0.lock().non_members.is_empty());
     }
 }

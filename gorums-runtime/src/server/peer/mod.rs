@@ -4,10 +4,10 @@ mod auth;
 mod clients;
 mod id_registry;
 
-pub(crate) use auth::{Member, Members, Stranger};
+pub(crate) use auth::{Member, Members, NonMember};
 pub use clients::Clients;
 pub(crate) use clients::ConnectedClient;
-pub(crate) use id_registry::{Claim, Process};
+pub(crate) use id_registry::{Process, Registration};
 
 use std::net::SocketAddr;
 #[cfg(feature = "_tls-any")]
@@ -28,7 +28,7 @@ use crate::rpc::NodeId;
 
 /// Request extension with the node for calling the client back.
 #[derive(Clone, Debug)]
-pub(crate) struct Caller(pub(crate) Node);
+pub(crate) struct CallbackNode(pub(crate) Node);
 
 /// A client's headers, address and identity, taken from the HTTP request of a call or node stream.
 #[derive(Debug)]
@@ -83,7 +83,7 @@ impl Peer {
 
 /// Request extension that is cancelled when the grace period after the connection's GOAWAY ends.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Retired(pub(crate) CancellationToken);
+pub(crate) struct DrainExpired(pub(crate) CancellationToken);
 
 /// Returns the remote address of a request, if it arrived over TCP.
 pub(crate) fn address(extensions: &Extensions) -> Option<SocketAddr> {

@@ -18,14 +18,14 @@ impl<M: Method> Decoder for RequestDecoder<M> {
     type Error = Status;
 
     fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<M::Request>, Status> {
-        decode_at_once::<M>(buffer).map(Some)
+        decode_catching_panic::<M>(buffer).map(Some)
     }
 }
 
 /// Like [`decode`], but turns a panic in the message's `Message` impl into a status.
-pub(crate) fn decode_at_once<M: Method>(request: impl Buf) -> Result<M::Request, Status> {
+pub(crate) fn decode_catching_panic<M: Method>(request: impl Buf) -> Result<M::Request, Status> {
     guard(|| decode::<M>(request))
-        .unwrap_or_else(|panicked| Err(panicked_at_once(&M::DESCRIPTOR, &panicked)))
+        .unwrap_or_else(|panicked| Err(panicked_before_handler(&M::DESCRIPTOR, &panicked)))
 }
 
 /// Decodes a request of `M`, or returns `InvalidArgument`. A custom `Message` impl may panic.
@@ -37,7 +37,7 @@ pub(crate) fn decode<M: Method>(request: impl Buf) -> Result<M::Request, Status>
 }
 
 /// Returns the status of a call that panicked before its handler started.
-pub(crate) fn panicked_at_once(method: &MethodDescriptor, panicked: &Panicked) -> Status {
+pub(crate) fn panicked_before_handler(method: &MethodDescriptor, panicked: &Panicked) -> Status {
     let (method, message) = (method.full_name(), &panicked.0);
     Status::internal(format!(
         "a call of {method} panicked before its handler ran: {message}"

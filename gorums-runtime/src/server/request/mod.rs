@@ -3,5 +3,5 @@
 mod decode;
 mod streaming;
 
-pub(crate) use decode::{decode, decode_at_once, panicked_at_once};
-pub(crate) use streaming::{ReadAhead, Requests};
+pub(crate) use decode::{decode, decode_catching_panic, panicked_before_handler};
+pub(crate) use streaming::{ReadAhead, RequestStream};

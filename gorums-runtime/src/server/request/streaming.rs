@@ -20,7 +20,7 @@ use tonic::{Status, Streaming};
 use super::decode::RequestDecoder;
 use crate::rpc::status::is_of_transport;
 use crate::rpc::{Alarm, Deadline, GRPC_TIMEOUT, MessageSize, Method};
-use crate::server::limits::{Counted, StreamLimits, Visit};
+use crate::server::limits::{QuotaGuard, Reservation, StreamLimits};
 use crate::util::{Mutex, debug_fields};
 
 /// The request body of a client-streaming call. Clones share the body.
@@ -28,7 +28,7 @@ use crate::util::{Mutex, debug_fields};
 /// tonic 0.14 ends a request stream normally when the client cancels, so a partial upload would look complete. This
 /// type yields an error instead.
 #[derive(Clone)]
-pub(crate) struct Requests {
+pub(crate) struct RequestStream {
     body: Arc<Mutex<RequestBody>>,
     encoding: Option<CompressionEncoding>,
     max_message_size: MessageSize,
@@ -43,16 +43,16 @@ enum RequestBody {
         /// The handler's waker, while it waits for a request.
         reader: Option<Waker>,
         /// Expires at the client's deadline.
-        late: Alarm,
+        timer: Alarm,
     },
     /// The client has finished sending.
-    Whole,
-    BrokenOff,
+    Complete,
+    Aborted,
     /// The read-ahead buffer overflowed.
-    Overrun,
+    Overflow,
 }
 
-impl Requests {
+impl RequestStream {
     /// Takes the body out of `request`.
     pub(crate) fn take(
         request: &mut http::Request<Body>,
@@ -71,7 +71,7 @@ impl Requests {
                 body: mem::take(request.body_mut()),
                 can_be_reset: request.version() == Version::HTTP_2,
                 reader: None,
-                late: deadline.alarm(),
+                timer: deadline.alarm(),
             })),
         }
     }
@@ -90,10 +90,10 @@ impl Requests {
 
     /// Runs `handler` while buffering the requests that it has not read yet. h2 0.4 closes a connection that has too
     /// many small unread frames.
-    pub(crate) async fn read_ahead_of<F: Future>(self, handling: F) -> F::Output {
-        let mut handling = pin!(handling);
+    pub(crate) async fn read_ahead_of<F: Future>(self, handler: F) -> F::Output {
+        let mut handler = pin!(handler);
         poll_fn(|cx| {
-            let polled = handling.as_mut().poll(cx);
+            let polled = handler.as_mut().poll(cx);
             if polled.is_pending() {
                 self.read_ahead(cx);
             }
@@ -118,8 +118,8 @@ impl Requests {
             return;
         }
         let reader = reader.take();
-        let overrun = read.is_err();
-        let dropped = overrun.then(|| mem::replace(&mut *shared, RequestBody::Overrun));
+        let overflow = read.is_err();
+        let dropped = overflow.then(|| mem::replace(&mut *shared, RequestBody::Overflow));
         drop(shared);
         drop(dropped);
         // Polling the body replaced the reader's waker, so wake the reader here.
@@ -127,10 +127,10 @@ impl Requests {
     }
 
     /// Drops the body of a cancelled call. HTTP/2 then tells the client to stop sending.
-    pub(crate) fn break_off(&self) {
+    pub(crate) fn abort(&self) {
         let mut body = self.body.lock();
         if let RequestBody::Open { .. } = *body {
-            let broken = mem::replace(&mut *body, RequestBody::BrokenOff);
+            let broken = mem::replace(&mut *body, RequestBody::Aborted);
             drop(body);
             if let RequestBody::Open { reader, .. } = broken {
                 reader.inspect(Waker::wake_by_ref);
@@ -157,7 +157,7 @@ impl RequestBody {
             ahead,
             can_be_reset,
             reader,
-            late,
+            timer,
         } = self
         else {
             return Poll::Ready(self.end(HeaderMap::new()));
@@ -169,20 +169,20 @@ impl RequestBody {
         let (next, trailers) = match polled {
             Poll::Pending => {
                 *reader = Some(cx.waker().clone());
-                ready!(Pin::new(late).poll(cx));
-                (Self::BrokenOff, HeaderMap::new())
+                ready!(Pin::new(timer).poll(cx));
+                (Self::Aborted, HeaderMap::new())
             }
             Poll::Ready(Some(Ok(frame))) => match frame.into_trailers() {
-                Ok(trailers) => (Self::Whole, trailers),
+                Ok(trailers) => (Self::Complete, trailers),
                 Err(frame) => return Poll::Ready(Ok(frame)),
             },
             // hyper 1 reports RST_STREAM(NO_ERROR), which some proxies send, as a normal end.
             Poll::Ready(None) if *can_be_reset && !body.is_end_stream() => {
-                (Self::BrokenOff, HeaderMap::new())
+                (Self::Aborted, HeaderMap::new())
             }
-            Poll::Ready(None) => (Self::Whole, HeaderMap::new()),
+            Poll::Ready(None) => (Self::Complete, HeaderMap::new()),
             Poll::Ready(Some(Err(status))) => match status.source() {
-                Some(source) if is_of_transport(source) => (Self::BrokenOff, HeaderMap::new()),
+                Some(source) if is_of_transport(source) => (Self::Aborted, HeaderMap::new()),
                 _ => return Poll::Ready(Err(status)),
             },
         };
@@ -193,11 +193,11 @@ impl RequestBody {
     /// Returns the body's final frame: OK trailers if it is complete, or an error.
     fn end(&self, mut trailers: HeaderMap) -> Result<Frame<Bytes>, Status> {
         match self {
-            Self::Whole => {
+            Self::Complete => {
                 trailers.insert(Status::GRPC_STATUS, HeaderValue::from_static("0"));
                 Ok(Frame::trailers(trailers))
             }
-            Self::Overrun => Err(Status::resource_exhausted(
+            Self::Overflow => Err(Status::resource_exhausted(
                 "the handler has left too many requests unread (StreamLimits::backlog)",
             )),
             _ => Err(Status::cancelled(
@@ -207,7 +207,7 @@ impl RequestBody {
     }
 }
 
-impl http_body::Body for Requests {
+impl http_body::Body for RequestStream {
     type Data = Bytes;
     type Error = Status;
 
@@ -219,24 +219,24 @@ impl http_body::Body for Requests {
     }
 }
 
-debug_fields!(Requests, |_| {});
+debug_fields!(RequestStream, |_| {});
 
 /// h2 0.4 charges `256 - len` bytes for each unread DATA frame shorter than this, and closes the whole connection when
 /// the total is too high.
-const SMALL: usize = 256;
+const SMALL_FRAME_BYTES: usize = 256;
 
 /// Bytes of large frames to read ahead in one step, to reach any small frames behind them. Beyond that, HTTP/2 flow
 /// control applies backpressure.
-const LARGE: usize = 1024 * 1024;
+const READ_AHEAD_STEP_BYTES: usize = 1024 * 1024;
 
 /// Time that the handler must be idle before the next read-ahead step.
-const PAUSE: Duration = Duration::from_millis(100);
+const READ_AHEAD_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Max bytes passed to the decoder at once.
-const PIECE: usize = 64 * 1024;
+const MAX_CHUNK_BYTES: usize = 64 * 1024;
 
 /// Max frames read before yielding.
-const FRAMES: usize = 1024;
+const MAX_FRAMES_PER_POLL: usize = 1024;
 
 type Next = Option<Result<Frame<Bytes>, Status>>;
 
@@ -246,40 +246,40 @@ pub(crate) struct ReadAhead {
     /// Buffered bytes that arrived in large frames.
     large: usize,
     /// The current limit on `large`.
-    most_large: usize,
+    max_large: usize,
     /// Expires when `max_large` may be raised.
     pause: Option<Pin<Box<Sleep>>>,
     /// The trailers, error or end that followed the buffered bytes.
     end: Option<Next>,
     limits: StreamLimits,
     /// Charges the buffer to the address's backlog budget.
-    counted: Counted,
-    _visit: Visit,
+    reservation: Reservation,
+    _quota: QuotaGuard,
 }
 
 /// The read-ahead buffer exceeded the backlog limit.
-pub(crate) struct Overrun;
+pub(crate) struct Overflow;
 
 impl ReadAhead {
-    pub(crate) fn new(limits: StreamLimits, visit: Visit) -> Self {
+    pub(crate) fn new(limits: StreamLimits, quota: QuotaGuard) -> Self {
         Self {
             bytes: BytesMut::new(),
             large: 0,
-            most_large: LARGE,
+            max_large: READ_AHEAD_STEP_BYTES,
             pause: None,
             end: None,
             limits,
-            counted: Counted::new(&visit.backlog, 0),
-            _visit: visit,
+            reservation: Reservation::new(&quota.backlog, 0),
+            _quota: quota,
         }
     }
 
     /// Buffers the available frames of `body`, and returns whether there were any.
-    pub(crate) fn read(&mut self, body: &mut Body, cx: &mut Context<'_>) -> Result<bool, Overrun> {
-        for read in 0..FRAMES {
+    pub(crate) fn read(&mut self, body: &mut Body, cx: &mut Context<'_>) -> Result<bool, Overflow> {
+        for read in 0..MAX_FRAMES_PER_POLL {
             // Read small frames even if that overflows this stream. Left in h2, they would close the whole connection.
             let has_only_small = !self.bytes.is_empty() && self.large == 0;
-            let may_read = has_only_small || !self.counted.is_full();
+            let may_read = has_only_small || !self.reservation.is_full();
             if self.end.is_some() || !may_read || !self.may_read_large(cx) {
                 return Ok(read > 0);
             }
@@ -302,44 +302,49 @@ impl ReadAhead {
         if self.bytes.is_empty() {
             return self.end.take();
         }
-        let piece = self.bytes.split_to(self.bytes.len().min(PIECE)).freeze();
-        self.counted.set(self.bytes.len());
+        let chunk = self
+            .bytes
+            .split_to(self.bytes.len().min(MAX_CHUNK_BYTES))
+            .freeze();
+        self.reservation.set(self.bytes.len());
         if self.bytes.is_empty() {
             self.bytes = BytesMut::new();
             self.large = 0;
-            self.most_large = LARGE;
+            self.max_large = READ_AHEAD_STEP_BYTES;
         }
         self.pause = None;
-        Some(Some(Ok(Frame::data(piece))))
+        Some(Some(Ok(Frame::data(chunk))))
     }
 
     /// Returns whether there is allowance for another large frame.
     fn may_read_large(&mut self, cx: &mut Context<'_>) -> bool {
-        if self.large < self.most_large {
+        if self.large < self.max_large {
             return true;
         }
-        if self.bytes.len() + LARGE > self.limits.backlog_bytes {
+        if self.bytes.len() + READ_AHEAD_STEP_BYTES > self.limits.backlog_bytes {
             return false;
         }
-        let pause = self.pause.get_or_insert_with(|| Box::pin(sleep(PAUSE)));
+        let pause = self
+            .pause
+            .get_or_insert_with(|| Box::pin(sleep(READ_AHEAD_INTERVAL)));
         let is_over = pause.as_mut().poll(cx).is_ready();
         if is_over {
             self.pause = None;
-            self.most_large += LARGE;
+            self.max_large += READ_AHEAD_STEP_BYTES;
         }
         is_over
     }
 
-    fn push(&mut self, data: &[u8]) -> Result<(), Overrun> {
+    fn push(&mut self, data: &[u8]) -> Result<(), Overflow> {
         let is_full = self.bytes.len() + data.len() > self.limits.backlog_bytes;
-        if !self.bytes.is_empty() && (is_full || self.counted.is_full()) {
-            return Err(Overrun);
+        if !self.bytes.is_empty() && (is_full || self.reservation.is_full()) {
+            return Err(Overflow);
         }
         self.bytes.extend_from_slice(data);
-        if data.len() >= SMALL {
+        if data.len() >= SMALL_FRAME_BYTES {
             self.large += data.len();
         }
-        self.counted.set(self.bytes.len());
+        self.reservation.set(self.bytes.len());
         Ok(())
     }
 }

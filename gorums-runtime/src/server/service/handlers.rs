@@ -11,9 +11,9 @@ use super::groups::{Groups, Replicas};
 use crate::observe::telemetry::handler_failed;
 use crate::rpc::{AnyMessage, Method, MethodDescriptor};
 use crate::server::grpc::PlainHandler;
-use crate::server::handler::{Context, ReplySink, guarded, within, within_of_stream};
-use crate::server::request::decode_at_once;
-use crate::server::stream::{Answering, no_reply, reply, with_many, with_one};
+use crate::server::handler::{Context, ReplySink, guarded, intercepted, intercepted_streaming};
+use crate::server::request::decode_catching_panic;
+use crate::server::stream::{MakeHandler, no_reply, reply, streaming_factory, unary_factory};
 use crate::util::debug_fields;
 use crate::wire::RpcStatus;
 
@@ -21,7 +21,7 @@ use crate::wire::RpcStatus;
 pub(crate) type PlainHandlers = HashMap<&'static str, (&'static MethodDescriptor, PlainHandler)>;
 
 /// The handlers of calls on node streams.
-pub(crate) type StreamHandlers = Vec<(&'static MethodDescriptor, Arc<Answering>)>;
+pub(crate) type StreamHandlers = Vec<(&'static MethodDescriptor, Arc<MakeHandler>)>;
 
 /// The table that maps a service's methods to functions of the replica `T`. Generated code fills it.
 pub struct Handlers<T> {
@@ -57,9 +57,9 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     {
         let replicas = self.replicas.clone();
         let handler = move |context, request| {
-            handle(replicas.clone(), context, function, (request,), reported)
+            handle(replicas.clone(), context, function, (request,), log_failure)
         };
-        self.streamed::<M>(with_one::<M, _, _>(handler.clone(), reply))
+        self.streamed::<M>(unary_factory::<M, _, _>(handler.clone(), reply))
             .one_request::<M, M::Reply, _>(handler, |reply| reply)
     }
 
@@ -72,7 +72,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         let replicas = self.replicas.clone();
         let handler =
             move |context, request| handle(replicas.clone(), context, function, (request,), Ok);
-        self.streamed::<M>(with_one::<M, _, _>(handler.clone(), no_reply))
+        self.streamed::<M>(unary_factory::<M, _, _>(handler.clone(), no_reply))
             // gRPC requires a reply: an empty message.
             .one_request::<M, (), _>(handler, |()| M::Reply::default())
     }
@@ -86,7 +86,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         let replicas = self.replicas.clone();
         let handler =
             move |context, request| handle(replicas.clone(), context, function, (request,), Ok);
-        let answering = with_one::<M, _, _>(handler.clone(), no_reply);
+        let make_handler = unary_factory::<M, _, _>(handler.clone(), no_reply);
         let upload =
             PlainHandler::OneWayStream(Arc::new(move |context, input, interceptors, failures| {
                 let (handler, interceptors) = (handler.clone(), interceptors.cloned());
@@ -94,10 +94,14 @@ impl<T: Send + Sync + 'static> Handlers<T> {
                     let mut requests = input.decode::<M>();
                     while let Some(request) = requests.message().await? {
                         let (interceptors, context) = (interceptors.as_ref(), context.clone());
-                        let handling =
-                            within::<M, (), _>(interceptors, context, Ok(request), handler.clone());
+                        let future = intercepted::<M, (), _>(
+                            interceptors,
+                            context,
+                            Ok(request),
+                            handler.clone(),
+                        );
                         // A panic or rejection must not lose the following requests.
-                        if let Err(status) = guarded(&M::DESCRIPTOR, handling).await
+                        if let Err(status) = guarded(&M::DESCRIPTOR, future).await
                             && let Some(failures) = &failures
                         {
                             // This fails only if the stream has ended, which the client reports.
@@ -108,7 +112,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
                 }
                 .boxed()
             }));
-        self.streamed::<M>(answering).plain::<M>(upload)
+        self.streamed::<M>(make_handler).plain::<M>(upload)
     }
 
     /// Handles a method with one request and a stream of replies.
@@ -124,17 +128,22 @@ impl<T: Send + Sync + 'static> Handlers<T> {
                 context,
                 function,
                 (request, replies),
-                reported,
+                log_failure,
             )
         };
-        let answering = with_many::<M, _>(handler.clone());
+        let make_handler = streaming_factory::<M, _>(handler.clone());
         let plain =
             PlainHandler::ServerStreaming(Arc::new(move |context, input, interceptors, sink| {
                 let handler = handler.clone();
                 let handler = move |context, request| handler(context, request, sink.into());
-                within::<M, (), _>(interceptors, context, decode_at_once::<M>(input), handler)
+                intercepted::<M, (), _>(
+                    interceptors,
+                    context,
+                    decode_catching_panic::<M>(input),
+                    handler,
+                )
             }));
-        self.streamed::<M>(answering).plain::<M>(plain)
+        self.streamed::<M>(make_handler).plain::<M>(plain)
     }
 
     /// Handles a method with a stream of requests and one reply.
@@ -148,9 +157,9 @@ impl<T: Send + Sync + 'static> Handlers<T> {
             move |context, input, interceptors| {
                 let (replicas, requests) = (replicas.clone(), input.decode::<M>());
                 let handler =
-                    move |context| handle(replicas, context, function, (requests,), reported);
-                let handling = within_of_stream(interceptors, context, handler);
-                handling.map_ok(AnyMessage::new).boxed()
+                    move |context| handle(replicas, context, function, (requests,), log_failure);
+                let future = intercepted_streaming(interceptors, context, handler);
+                future.map_ok(AnyMessage::new).boxed()
             },
         )))
     }
@@ -171,8 +180,8 @@ impl<T: Send + Sync + 'static> Handlers<T> {
             move |context, input, interceptors, sink| {
                 let (replicas, arguments) = (replicas.clone(), (input.decode::<M>(), sink.into()));
                 let handler =
-                    move |context| handle(replicas, context, function, arguments, reported);
-                within_of_stream(interceptors, context, handler)
+                    move |context| handle(replicas, context, function, arguments, log_failure);
+                intercepted_streaming(interceptors, context, handler)
             },
         )))
     }
@@ -182,8 +191,8 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         (self.plain, self.on_stream)
     }
 
-    fn streamed<M: Method>(&mut self, answering: Arc<Answering>) -> &mut Self {
-        self.on_stream.push((&M::DESCRIPTOR, answering));
+    fn streamed<M: Method>(&mut self, make_handler: Arc<MakeHandler>) -> &mut Self {
+        self.on_stream.push((&M::DESCRIPTOR, make_handler));
         self
     }
 
@@ -200,11 +209,10 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     {
         self.plain::<M>(PlainHandler::Unary(Arc::new(
             move |context, input, interceptors| {
-                let request = decode_at_once::<M>(input);
-                let handling = within::<M, R, _>(interceptors, context, request, handler.clone());
-                handling
-                    .map_ok(move |it| AnyMessage::new(reply(it)))
-                    .boxed()
+                let request = decode_catching_panic::<M>(input);
+                let future =
+                    intercepted::<M, R, _>(interceptors, context, request, handler.clone());
+                future.map_ok(move |it| AnyMessage::new(reply(it))).boxed()
             },
         )))
     }
@@ -238,7 +246,7 @@ where
 }
 
 /// Logs the error, if `outcome` is one.
-fn reported<R>(outcome: Result<R, Status>) -> Result<R, Status> {
+fn log_failure<R>(outcome: Result<R, Status>) -> Result<R, Status> {
     outcome.inspect_err(handler_failed)
 }
 

@@ -20,10 +20,10 @@ use super::replica::ServiceName;
 use crate::util::debug_fields;
 
 /// Path of the `List` method, which tonic-health 0.14 does not implement.
-const LIST: &str = "/grpc.health.v1.Health/List";
+const LIST_PATH: &str = "/grpc.health.v1.Health/List";
 
 /// Max size of a request. It bounds the service name, which errors echo and `Watch` retains.
-const MOST: usize = 2 * 1024;
+const MAX_REQUEST_BYTES: usize = 2 * 1024;
 
 /// The readiness of a server and its services, as reported by the gRPC health service. Clones share the state.
 ///
@@ -152,8 +152,8 @@ impl health_server::Health for Checks {
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let name = request.into_inner().service;
-        let begun = (self.0.state.subscribe(), None);
-        let changes = unfold(begun, move |(mut states, mut last)| {
+        let initial = (self.0.state.subscribe(), None);
+        let changes = unfold(initial, move |(mut states, mut last)| {
             let name = name.clone();
             async move {
                 loop {
@@ -203,9 +203,11 @@ impl tower::Service<http::Request<Body>> for HealthService {
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let health = self.0.clone();
-        if request.uri().path() != LIST {
+        if request.uri().path() != LIST_PATH {
             let checks = HealthServer::new(Checks(health));
-            return checks.max_decoding_message_size(MOST).call(request);
+            return checks
+                .max_decoding_message_size(MAX_REQUEST_BYTES)
+                .call(request);
         }
         let list = tower::service_fn(move |_: Request<HealthListRequest>| {
             let state = health.state.borrow();

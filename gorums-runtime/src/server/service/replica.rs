@@ -17,10 +17,10 @@ use super::groups::Groups;
 use super::handlers::{Handlers, PlainHandlers};
 use crate::observe::metrics::HandlerMeter;
 use crate::rpc::{MessageSize, MethodDescriptor, status};
-use crate::server::grpc::{ServiceOptions, pace};
-use crate::server::handler::{Context, Interceptors, Terms, UNKNOWN};
+use crate::server::grpc::{ServiceOptions, limit_response};
+use crate::server::handler::{Context, Interceptors, ServerShared, UNKNOWN};
 use crate::server::peer::address;
-use crate::server::stream::Answering;
+use crate::server::stream::MakeHandler;
 use crate::util::debug_fields;
 
 /// A marker type for a service. Generated code implements it.
@@ -54,7 +54,7 @@ pub trait Serve<T>: ServiceName {
 /// # }
 /// ```
 pub struct ReplicaServer<S> {
-    pub(crate) handling: Replica,
+    pub(crate) inner: Replica,
     _service: PhantomData<fn() -> S>,
 }
 
@@ -62,10 +62,10 @@ pub struct ReplicaServer<S> {
 #[derive(Clone)]
 pub(crate) struct Replica {
     plain: Arc<PlainHandlers>,
-    pub(super) on_stream: Arc<[(&'static MethodDescriptor, Arc<Answering>)]>,
-    pub(crate) messages: ServiceOptions,
+    pub(super) on_stream: Arc<[(&'static MethodDescriptor, Arc<MakeHandler>)]>,
+    pub(crate) options: ServiceOptions,
     /// The router's state, or the defaults if there is no router.
-    pub(crate) terms: Arc<Terms>,
+    pub(crate) shared: Arc<ServerShared>,
 }
 
 impl<S> ReplicaServer<S> {
@@ -103,14 +103,14 @@ impl<S> ReplicaServer<S> {
     {
         S::add_handlers(&mut handlers);
         let (plain, on_stream) = handlers.into_parts();
-        let handling = Replica {
+        let inner = Replica {
             plain: Arc::new(plain),
             on_stream: on_stream.into(),
-            messages: ServiceOptions::default(),
-            terms: Arc::default(),
+            options: ServiceOptions::default(),
+            shared: Arc::default(),
         };
         Self {
-            handling,
+            inner,
             _service: PhantomData,
         }
     }
@@ -130,7 +130,7 @@ impl<S> ReplicaServer<S> {
     /// # }
     /// ```
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.handling.messages.timeout = Some(timeout);
+        self.inner.options.timeout = Some(timeout);
         self
     }
 
@@ -138,7 +138,7 @@ impl<S> ReplicaServer<S> {
     /// with `Unimplemented`. Requires the `gzip` or `zstd` feature.
     #[cfg(any(feature = "gzip", feature = "zstd"))]
     pub fn accept_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
-        self.handling.messages.accept_compressed.enable(encoding);
+        self.inner.options.accept_compressed.enable(encoding);
         self
     }
 
@@ -146,7 +146,7 @@ impl<S> ReplicaServer<S> {
     /// the `gzip` or `zstd` feature.
     #[cfg(any(feature = "gzip", feature = "zstd"))]
     pub fn send_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
-        self.handling.messages.send_compressed.enable(encoding);
+        self.inner.options.send_compressed.enable(encoding);
         self
     }
 }
@@ -157,7 +157,7 @@ impl Replica {
         request: http::Request<Body>,
     ) -> BoxFuture<'static, Result<http::Response<Body>, Infallible>> {
         let (mut head, body) = request.into_parts();
-        let members = &self.terms.members;
+        let members = &self.shared.members;
         if let Err(status) = members.identify(&head.headers, &mut head.extensions) {
             return ready(Ok(status.into_http())).boxed();
         }
@@ -166,13 +166,13 @@ impl Replica {
         let Some((method, handler)) = self.plain.get(request.uri().path()) else {
             return self.refuse(request).map(Ok).boxed();
         };
-        let terms = Arc::clone(&self.terms);
-        let answer = handler.answer(method, request, self.messages, &terms);
+        let shared = Arc::clone(&self.shared);
+        let answer = handler.answer(method, request, self.options, &shared);
         Box::pin(async move {
-            let answer = name_limit(answer.await, terms.max_message_size);
-            let mut response = pace(&terms, peer, answer);
-            terms.members.introduce(response.headers_mut());
-            terms.instance.add_to(response.headers_mut());
+            let answer = name_limit(answer.await, shared.max_message_size);
+            let mut response = limit_response(&shared, peer, answer);
+            shared.members.add_identity(response.headers_mut());
+            shared.instance.add_to(response.headers_mut());
             Ok(response)
         })
     }
@@ -182,14 +182,14 @@ impl Replica {
         &self,
         request: http::Request<Body>,
     ) -> impl Future<Output = http::Response<Body>> + use<> {
-        self.terms.meter.refuse_unknown();
+        self.shared.meter.refuse_unknown();
         let name = request.uri().path().trim_start_matches('/').to_owned();
-        let refusal = Status::unimplemented(format!("there is no method {name} here"));
+        let rejection = Status::unimplemented(format!("there is no method {name} here"));
         let request = tonic::Request::from_http(request);
         // The call was counted above, so the context records no metrics.
         let (context, _) = Context::of(&UNKNOWN, request, None, None, &HandlerMeter::default());
-        let interceptors = self.terms.interceptors.clone();
-        Interceptors::refuse(interceptors, context, name, refusal)
+        let interceptors = self.shared.interceptors.clone();
+        Interceptors::refuse(interceptors, context, name, rejection)
             .map(|status| status::sendable(status).into_http())
     }
 }
@@ -208,7 +208,7 @@ impl<S> tower::Service<http::Request<Body>> for ReplicaServer<S> {
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        self.handling.answer(request)
+        self.inner.answer(request)
     }
 }
 
@@ -225,7 +225,7 @@ fn name_limit(answer: http::Response<Body>, limit: MessageSize) -> http::Respons
 impl<S> Clone for ReplicaServer<S> {
     fn clone(&self) -> Self {
         Self {
-            handling: self.handling.clone(),
+            inner: self.inner.clone(),
             _service: PhantomData,
         }
     }
@@ -233,5 +233,5 @@ impl<S> Clone for ReplicaServer<S> {
 
 debug_fields!([S: ServiceName] ReplicaServer<S>, |it| {
     service: S::NAME,
-    messages: it.handling.messages,
+    options: it.inner.options,
 });

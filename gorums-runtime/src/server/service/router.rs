@@ -61,13 +61,13 @@ impl Router {
     ///
     /// If a service with the same name was already added.
     pub fn add_replica<S: ServiceName>(self, replica: ReplicaServer<S>) -> Self {
-        self.add(S::NAME, replica.handling)
+        self.add(S::NAME, replica.inner)
     }
 
     fn add(mut self, name: &'static str, replica: Replica) -> Self {
-        for (method, answering) in &*replica.on_stream {
-            let (answering, timeout) = (Arc::clone(answering), replica.messages.timeout);
-            self.streams.add(method, answering, timeout);
+        for (method, make_handler) in &*replica.on_stream {
+            let (make_handler, timeout) = (Arc::clone(make_handler), replica.options.timeout);
+            self.streams.add(method, make_handler, timeout);
         }
         self.add_name(name);
         self.replicas.push((name, replica));
@@ -80,14 +80,14 @@ impl Router {
     /// A call with a larger request or reply fails with `OutOfRange`. The clients have [a limit of their
     /// own](crate::ManagerBuilder::max_message_size), so raise both.
     pub fn max_message_size(mut self, bytes: usize) -> Self {
-        self.streams.terms.max_message_size = MessageSize::new(bytes, Side::Server);
+        self.streams.shared.max_message_size = MessageSize::new(bytes, Side::Server);
         self
     }
 
     /// Sets the resource limits for each client's node streams; the default is [`StreamLimits::new`]. The limits on
     /// unread replies also apply to plain gRPC calls.
     pub fn stream_limits(mut self, limits: StreamLimits) -> Self {
-        self.streams.terms.limits = limits;
+        self.streams.shared.limits = limits;
         self
     }
 
@@ -117,7 +117,7 @@ impl Router {
     /// Adds an interceptor for the calls of all replicas, but not for other [services](Self::add_service). Interceptors
     /// run in the order they were added; see [`ServerInterceptor`].
     pub fn intercept(mut self, interceptor: impl ServerInterceptor) -> Self {
-        Interceptors::push(&mut self.streams.terms.interceptors, interceptor);
+        Interceptors::push(&mut self.streams.shared.interceptors, interceptor);
         self
     }
 
@@ -129,15 +129,15 @@ impl Router {
     }
 
     /// Gives the router its own shutdown state, so that stopping its server does not stop its clones.
-    pub(crate) fn of_one_server(mut self) -> Self {
+    pub(crate) fn for_one_server(mut self) -> Self {
         self.streams.stop = self.streams.stop.child_token();
-        self.streams.terms.handlers = TaskTracker::new();
+        self.streams.shared.handlers = TaskTracker::new();
         self
     }
 
     /// Sets the members of the system that the server belongs to.
     pub(crate) fn join(mut self, members: Members) -> Self {
-        self.streams.terms.members = members;
+        self.streams.shared.members = members;
         self
     }
 
@@ -150,7 +150,7 @@ impl Router {
 
     /// Returns a server for reverse calls, which nodes make to this process on its own streams.
     pub(crate) fn reverse_server(&self) -> Arc<dyn ReverseServer> {
-        Arc::new(self.streams.clone().of_one_server())
+        Arc::new(self.streams.clone().for_one_server())
     }
 
     fn add_name(&mut self, name: &'static str) {
@@ -179,11 +179,11 @@ impl Router {
     /// [`stream_shutdown`](Self::stream_shutdown) ends the streams.
     pub fn into_routes(mut self) -> Routes {
         // Clones of a router are different servers.
-        self.streams.terms.instance = InstanceId::random();
-        let terms = Arc::new(self.streams.terms.clone());
+        self.streams.shared.instance = InstanceId::random();
+        let shared = Arc::new(self.streams.shared.clone());
         let mut routes = self.routes;
         for (name, mut replica) in self.replicas {
-            replica.terms = Arc::clone(&terms);
+            replica.shared = Arc::clone(&shared);
             // axum and tonic use different body types.
             let replica =
                 service_fn(move |request: http::Request<_>| replica.answer(request.map(Body::new)));
@@ -193,16 +193,16 @@ impl Router {
         if self.streams.is_empty() {
             return routes;
         }
-        routes.add_service(self.streams.of_one_server())
+        routes.add_service(self.streams.for_one_server())
     }
 
     pub(crate) fn stall_timeout(&self) -> Duration {
-        self.streams.terms.limits.stall_timeout
+        self.streams.shared.limits.stall_timeout
     }
 
     /// Returns the tracker of running handlers.
     pub(crate) fn handlers(&self) -> &TaskTracker {
-        &self.streams.terms.handlers
+        &self.streams.shared.handlers
     }
 
     /// Returns the token that drains the node streams: they finish their running handlers and reject other requests.

@@ -6,15 +6,15 @@ use bytes::Bytes;
 
 use crate::observe::metrics::WaitTimer;
 use crate::rpc::Deadline;
-use crate::server::limits::{Counted, StreamLimits};
+use crate::server::limits::{Reservation, StreamLimits};
 use crate::wire::{Entries, Payload};
 
 /// Factor by which the handler limit rises while a nested call is queued. The running handlers may depend on that call,
 /// and would deadlock.
-const NESTED: usize = 16;
+const NESTED_LIMIT_FACTOR: usize = 16;
 
 /// Capacity that an empty backlog retains.
-const KEPT: usize = 1024;
+const MAX_RETAINED_REQUESTS: usize = 1024;
 
 /// A request without its payload.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub(super) struct Request {
 
 /// A request in the backlog.
 #[derive(Debug)]
-pub(super) struct Waiting {
+pub(super) struct QueuedRequest {
     pub(super) request: Request,
     pub(super) payload: Bytes,
     pub(super) timer: WaitTimer,
@@ -40,19 +40,19 @@ pub(super) struct Waiting {
 #[derive(Default)]
 pub(super) struct Backlog {
     limits: StreamLimits,
-    waiting: VecDeque<Waiting>,
+    queued: VecDeque<QueuedRequest>,
     /// Charges the requests to the address's backlog budget.
-    counted: Counted,
+    reservation: Reservation,
     /// The number of queued nested calls.
     nested: usize,
     /// The number of requests popped since the last purge.
     taken: usize,
     /// Maps a cancelled call number to the tail position at the time of cancellation. `pop` skips earlier requests with
     /// that number. An eager search would let a client burn CPU cheaply by cancelling unknown numbers.
-    withdrawn: HashMap<u64, usize>,
+    cancelled: HashMap<u64, usize>,
 }
 
-impl Waiting {
+impl QueuedRequest {
     /// Copies the payload, so that it does not keep a larger receive buffer alive.
     pub(super) fn new(request: Request, payload: Payload<'_>, timer: WaitTimer) -> Self {
         Self {
@@ -69,40 +69,40 @@ impl Waiting {
 }
 
 impl Backlog {
-    pub(super) fn new(limits: StreamLimits, counted: Counted) -> Self {
+    pub(super) fn new(limits: StreamLimits, reservation: Reservation) -> Self {
         Self {
             limits,
-            counted,
+            reservation,
             ..Self::default()
         }
     }
 
     /// Returns whether the queue is empty. Cancelled requests count until they are removed.
     pub(super) fn is_empty(&self) -> bool {
-        self.waiting.is_empty()
+        self.queued.is_empty()
     }
 
     /// Returns the queue length, including cancelled requests.
     pub(super) fn len(&self) -> usize {
-        self.waiting.len()
+        self.queued.len()
     }
 
     /// Returns the current limit on concurrent handlers.
     #[inline]
-    pub(super) fn most_handlers(&self) -> usize {
+    pub(super) fn max_handlers(&self) -> usize {
         match self.nested {
             0 => self.limits.handlers,
-            _ => self.limits.handlers.saturating_mul(NESTED),
+            _ => self.limits.handlers.saturating_mul(NESTED_LIMIT_FACTOR),
         }
     }
 
     /// Returns whether another request fits, after purging cancelled requests if necessary.
-    pub(super) fn make_room(&mut self) -> bool {
+    pub(super) fn ensure_capacity(&mut self) -> bool {
         if self.has_room() {
             return true;
         }
         // A purge visits all requests, so it must be likely to drop many.
-        if 2 * self.withdrawn.len() >= self.waiting.len() {
+        if 2 * self.cancelled.len() >= self.queued.len() {
             self.purge();
         }
         self.has_room()
@@ -111,81 +111,83 @@ impl Backlog {
     fn has_room(&self) -> bool {
         // An empty backlog always accepts a request, so the address's other streams cannot starve it. A blocked stream
         // needs no wake-up from the budget, because it checks again when it starts its next request.
-        self.waiting.len() < self.limits.backlog
-            && self.counted.bytes() < self.limits.backlog_bytes
-            && (self.waiting.is_empty() || !self.counted.is_full())
+        self.queued.len() < self.limits.backlog
+            && self.reservation.bytes() < self.limits.backlog_bytes
+            && (self.queued.is_empty() || !self.reservation.is_full())
     }
 
-    pub(super) fn push(&mut self, waiting: Waiting) {
-        self.count(&waiting);
-        self.waiting.push_back(waiting);
+    pub(super) fn push(&mut self, queued: QueuedRequest) {
+        self.count(&queued);
+        self.queued.push_back(queued);
     }
 
     /// Removes the oldest request that was not cancelled.
     #[inline]
-    pub(super) fn pop(&mut self) -> Option<Waiting> {
-        while let Some(waiting) = self.waiting.pop_front() {
+    pub(super) fn pop(&mut self) -> Option<QueuedRequest> {
+        while let Some(queued) = self.queued.pop_front() {
             let position = self.taken;
             self.taken += 1;
-            self.uncount(&waiting);
-            let withdrawn = self.is_withdrawn(&waiting, position);
-            if self.waiting.is_empty() {
-                self.withdrawn.clear();
+            self.uncount(&queued);
+            let cancelled = self.is_cancelled(&queued, position);
+            if self.queued.is_empty() {
+                self.cancelled.clear();
                 self.taken = 0;
-                self.waiting.shrink_to(KEPT);
-                self.withdrawn.shrink_to(KEPT);
+                self.queued.shrink_to(MAX_RETAINED_REQUESTS);
+                self.cancelled.shrink_to(MAX_RETAINED_REQUESTS);
             }
-            if !withdrawn {
-                return Some(waiting);
+            if !cancelled {
+                return Some(queued);
             }
         }
         None
     }
 
     /// Cancels all queued requests with this number.
-    pub(super) fn withdraw(&mut self, number: u64) {
-        if self.waiting.is_empty() {
+    pub(super) fn cancel(&mut self, number: u64) {
+        if self.queued.is_empty() {
             return;
         }
-        let next = self.taken + self.waiting.len();
-        self.withdrawn.insert(number, next);
+        let next = self.taken + self.queued.len();
+        self.cancelled.insert(number, next);
         // Bounds the memory used by cancellations of unknown numbers.
-        if self.withdrawn.len() > self.waiting.len() {
+        if self.cancelled.len() > self.queued.len() {
             self.purge();
         }
     }
 
     fn purge(&mut self) {
-        let waiting = std::mem::take(&mut self.waiting);
-        let mut kept = VecDeque::with_capacity(waiting.len());
-        for (position, waiting) in (self.taken..).zip(waiting) {
-            if self.is_withdrawn(&waiting, position) {
-                self.uncount(&waiting);
+        let queued = std::mem::take(&mut self.queued);
+        let mut kept = VecDeque::with_capacity(queued.len());
+        for (position, queued) in (self.taken..).zip(queued) {
+            if self.is_cancelled(&queued, position) {
+                self.uncount(&queued);
             } else {
-                kept.push_back(waiting);
+                kept.push_back(queued);
             }
         }
-        self.waiting = kept;
+        self.queued = kept;
         self.taken = 0;
-        self.withdrawn.clear();
+        self.cancelled.clear();
     }
 
-    fn count(&mut self, waiting: &Waiting) {
-        self.counted.set(self.counted.bytes() + waiting.size());
-        self.nested += usize::from(waiting.request.is_nested);
+    fn count(&mut self, queued: &QueuedRequest) {
+        self.reservation
+            .set(self.reservation.bytes() + queued.size());
+        self.nested += usize::from(queued.request.is_nested);
     }
 
-    fn uncount(&mut self, waiting: &Waiting) {
-        self.counted.set(self.counted.bytes() - waiting.size());
-        self.nested -= usize::from(waiting.request.is_nested);
+    fn uncount(&mut self, queued: &QueuedRequest) {
+        self.reservation
+            .set(self.reservation.bytes() - queued.size());
+        self.nested -= usize::from(queued.request.is_nested);
     }
 
-    fn is_withdrawn(&self, waiting: &Waiting, position: usize) -> bool {
-        if self.withdrawn.is_empty() {
+    fn is_cancelled(&self, queued: &QueuedRequest, position: usize) -> bool {
+        if self.cancelled.is_empty() {
             return false;
         }
-        let number = &waiting.request.number;
-        self.withdrawn
+        let number = &queued.request.number;
+        self.cancelled
             .get(number)
             .is_some_and(|&next| position < next)
     }
@@ -199,7 +201,7 @@ mod tests {
     use super::*;
     use crate::wire::Account;
 
-    fn request(number: u64) -> Waiting {
+    fn request(number: u64) -> QueuedRequest {
         let request = Request {
             number,
             method: 0,
@@ -208,7 +210,7 @@ mod tests {
             is_nested: false,
         };
         let payload = Bytes::from_static(b"payload");
-        Waiting::new(request, Payload::whole(&payload), WaitTimer::default())
+        QueuedRequest::new(request, Payload::whole(&payload), WaitTimer::default())
     }
 
     fn backlog(numbers: impl IntoIterator<Item = u64>) -> Backlog {
@@ -221,18 +223,21 @@ mod tests {
 
     /// Removes all requests and returns their numbers.
     fn numbers(backlog: &mut Backlog) -> Vec<u64> {
-        let next = || backlog.pop().map(|waiting| waiting.request.number);
+        let next = || backlog.pop().map(|queued| queued.request.number);
         let numbers = std::iter::from_fn(next).collect();
-        assert_eq!((backlog.counted.bytes(), backlog.withdrawn.len()), (0, 0));
+        assert_eq!(
+            (backlog.reservation.bytes(), backlog.cancelled.len()),
+            (0, 0)
+        );
         numbers
     }
 
     #[test]
     fn cancel_drops_only_earlier_requests_with_that_number() {
         let mut backlog = backlog([1, 2, 1, 3, 2, 1]);
-        assert_eq!(backlog.pop().map(|waiting| waiting.request.number), Some(1));
-        backlog.withdraw(1);
-        backlog.withdraw(4);
+        assert_eq!(backlog.pop().map(|queued| queued.request.number), Some(1));
+        backlog.cancel(1);
+        backlog.cancel(4);
         for number in [4, 1] {
             backlog.push(request(number));
         }
@@ -243,11 +248,11 @@ mod tests {
     fn cancelled_requests_free_capacity() {
         let mut backlog = backlog(0..10);
         backlog.limits = StreamLimits::new().backlog(10, usize::MAX);
-        assert!(!backlog.make_room());
+        assert!(!backlog.ensure_capacity());
         for number in (0..10).step_by(2) {
-            backlog.withdraw(number);
+            backlog.cancel(number);
         }
-        assert!(backlog.make_room());
+        assert!(backlog.ensure_capacity());
         assert_eq!(numbers(&mut backlog), [1, 3, 5, 7, 9]);
     }
 
@@ -255,19 +260,19 @@ mod tests {
     fn address_budget_is_shared_but_allows_one_request_per_stream() {
         let size = request(0).size();
         let peer = Arc::new(Account::new(3 * size, 1));
-        let backlog = || Backlog::new(StreamLimits::new(), Counted::new(&peer, 0));
+        let backlog = || Backlog::new(StreamLimits::new(), Reservation::new(&peer, 0));
         let [mut first, mut second] = [backlog(), backlog()];
         for number in 0..3 {
-            assert!(first.make_room());
+            assert!(first.ensure_capacity());
             first.push(request(number));
         }
-        assert!(!first.make_room());
-        assert!(second.make_room());
+        assert!(!first.ensure_capacity());
+        assert!(second.ensure_capacity());
         second.push(request(0));
-        assert!(!second.make_room());
-        first.withdraw(1);
+        assert!(!second.ensure_capacity());
+        first.cancel(1);
         assert_eq!(numbers(&mut first), [0, 2]);
-        assert!(second.make_room());
+        assert!(second.ensure_capacity());
         drop(second);
         assert!(peer.has_room(usize::MAX, false), "nothing waits");
     }
@@ -276,8 +281,8 @@ mod tests {
     fn unknown_cancellations_use_bounded_memory() {
         let mut backlog = backlog(0..10);
         for number in 100..1000 {
-            backlog.withdraw(number);
-            assert!(backlog.withdrawn.len() <= 10);
+            backlog.cancel(number);
+            assert!(backlog.cancelled.len() <= 10);
         }
         assert_eq!(numbers(&mut backlog), (0..10).collect::<Vec<_>>());
     }
@@ -287,7 +292,7 @@ mod tests {
         let mut backlog = backlog(0..16_000);
         let begin = Instant::now();
         for number in 0..300_000 {
-            backlog.withdraw(1 << 32 | number);
+            backlog.cancel(1 << 32 | number);
         }
         // Searching the backlog for each would take far longer.
         assert!(begin.elapsed() < Duration::from_secs(15));
@@ -298,11 +303,11 @@ mod tests {
     fn drained_backlog_shrinks() {
         let mut backlog = backlog(0..10_000);
         for number in 20_000..30_000 {
-            backlog.withdraw(number);
+            backlog.cancel(number);
         }
         assert_eq!(numbers(&mut backlog).len(), 10_000);
-        assert!(backlog.waiting.capacity() < 2 * KEPT);
-        assert!(backlog.withdrawn.capacity() < 4 * KEPT);
+        assert!(backlog.queued.capacity() < 2 * MAX_RETAINED_REQUESTS);
+        assert!(backlog.cancelled.capacity() < 4 * MAX_RETAINED_REQUESTS);
     }
 
     #[test]
@@ -310,10 +315,10 @@ mod tests {
         let buffer = Bytes::from(vec![7; 64 * 1024]);
         let request = request(1).request;
         let payload = buffer.slice(100..130);
-        let waiting = Waiting::new(request, Payload::whole(&payload), WaitTimer::default());
+        let queued = QueuedRequest::new(request, Payload::whole(&payload), WaitTimer::default());
         drop(payload);
         assert!(buffer.is_unique());
-        assert_eq!(waiting.payload, [7; 30][..]);
-        assert_eq!(waiting.size(), size_of::<Waiting>() + 30);
+        assert_eq!(queued.payload, [7; 30][..]);
+        assert_eq!(queued.size(), size_of::<QueuedRequest>() + 30);
     }
 }

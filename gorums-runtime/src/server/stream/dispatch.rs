@@ -14,7 +14,8 @@ use tonic::Status;
 use crate::observe::metrics::{HandlerMeter, ServerMeter};
 use crate::rpc::{Method, MethodDescriptor};
 use crate::server::handler::{
-    Context, Framing, Interceptors, ReplySink, TimeLimit, UNKNOWN, failure, panicked, within,
+    Context, HandlerTimeout, Interceptors, ReplyEncoder, ReplySink, UNKNOWN, failure, intercepted,
+    panicked,
 };
 use crate::server::request::decode;
 use crate::util::{Panicked, guard};
@@ -25,15 +26,15 @@ use crate::wire::{Frame, MethodName, Payload, Queue};
 /// Entries are sorted by name length, then by name. A binary search in this order takes fewer instructions than hashing
 /// the name.
 #[derive(Clone)]
-pub(super) struct Methods(Vec<Callable>);
+pub(super) struct Methods(Vec<MethodEntry>);
 
 /// A method that clients can call on node streams.
 #[derive(Clone)]
-pub(super) struct Callable {
+pub(super) struct MethodEntry {
     /// The full name, with dots.
     name: String,
     pub(super) method: &'static MethodDescriptor,
-    pub(super) answering: Arc<Answering>,
+    pub(super) make_handler: Arc<MakeHandler>,
     /// The handler timeout, if any.
     pub(super) timeout: Option<Duration>,
     pub(super) meter: HandlerMeter,
@@ -41,10 +42,10 @@ pub(super) struct Callable {
 
 impl Default for Methods {
     fn default() -> Self {
-        Self(vec![Callable {
+        Self(vec![MethodEntry {
             name: String::new(),
             method: &UNKNOWN,
-            answering: Arc::new(refusing),
+            make_handler: Arc::new(unknown_method_slot),
             timeout: None,
             meter: HandlerMeter::default(),
         }])
@@ -59,26 +60,26 @@ impl Methods {
     pub(super) fn insert(
         &mut self,
         method: &'static MethodDescriptor,
-        answering: Arc<Answering>,
+        make_handler: Arc<MakeHandler>,
         timeout: Option<Duration>,
     ) {
-        let callable = Callable {
+        let entry = MethodEntry {
             name: format!("{}.{}", method.service(), method.name()),
             method,
-            answering,
+            make_handler,
             timeout,
             meter: HandlerMeter::default(),
         };
-        match self.find(callable.name.as_bytes()) {
-            Ok(index) => self.0[index] = callable,
-            Err(index) => self.0.insert(index, callable),
+        match self.find(entry.name.as_bytes()) {
+            Ok(index) => self.0[index] = entry,
+            Err(index) => self.0.insert(index, entry),
         }
     }
 
     /// Enables metrics for each method.
     pub(super) fn measure(&mut self, meter: &ServerMeter) {
-        for callable in &mut self.0[Self::UNKNOWN + 1..] {
-            callable.meter = meter.method(callable.method.full_name());
+        for entry in &mut self.0[Self::UNKNOWN + 1..] {
+            entry.meter = meter.method(entry.method.full_name());
         }
     }
 
@@ -91,7 +92,7 @@ impl Methods {
     }
 
     /// Returns the method at an index that [`index`](Self::index) returned.
-    pub(super) fn at(&self, index: usize) -> &Callable {
+    pub(super) fn at(&self, index: usize) -> &MethodEntry {
         &self.0[index]
     }
 
@@ -110,22 +111,22 @@ impl Methods {
 }
 
 /// Reusable storage for one method's handler future, so that consecutive calls need no allocation.
-pub(crate) trait Handling: Send {
+pub(crate) trait HandlerSlot: Send {
     /// Decodes the request and creates the handler future.
-    fn begin(self: Pin<&mut Self>, call: Call<'_>);
+    fn start(self: Pin<&mut Self>, call: Call<'_>);
 
     /// Polls the handler. On completion, encodes the call's final message, if any, into `reply`.
     fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>, reply: &mut Frame) -> Poll<()>;
 }
 
 /// Factory for a method's [`HandlerSlot`].
-pub(crate) type Answering = dyn Fn() -> Pin<Box<dyn Handling>> + Send + Sync;
+pub(crate) type MakeHandler = dyn Fn() -> Pin<Box<dyn HandlerSlot>> + Send + Sync;
 
 /// A call on a node stream that is about to be handled.
 pub(crate) struct Call<'a> {
     pub(crate) context: Context,
     pub(crate) request: Payload<'a>,
-    pub(crate) framing: Framing,
+    pub(crate) encoder: ReplyEncoder,
     /// The handler timeout, if any.
     pub(crate) timeout: Option<Duration>,
     /// The server's interceptors, if it has any.
@@ -139,14 +140,14 @@ pub(crate) type Outcome<R> = Result<Result<R, Status>, Panicked>;
 
 pin_project! {
     /// A [`HandlerSlot`] made of two closures: `start` creates the future, and `finish` encodes its result.
-    struct MethodHandling<S, F, R, L> {
+    struct MethodSlot<S, F, R, L> {
         start: S,
-        last: L,
+        finish: L,
         // Cleared when the handler finishes, because the slot outlives the call.
         #[pin]
         running: Option<Running<F, R>>,
-        framing: Option<Framing>,
-        limit: Option<Box<Limit>>,
+        encoder: Option<ReplyEncoder>,
+        limit: Option<Box<TimeoutState>>,
     }
 }
 
@@ -154,40 +155,40 @@ pin_project! {
 type Running<F, R> = Either<F, BoxFuture<'static, Result<R, Status>>>;
 
 /// The state needed to fail a call when its handler times out.
-struct Limit {
-    time: TimeLimit,
+struct TimeoutState {
+    time: HandlerTimeout,
     context: Context,
     queue: Arc<Queue>,
 }
 
-impl<S, F, R, L> MethodHandling<S, F, R, L>
+impl<S, F, R, L> MethodSlot<S, F, R, L>
 where
     S: Fn(Call<'_>) -> Running<F, R>,
-    L: Fn(Framing, Outcome<R>, &mut Frame),
+    L: Fn(ReplyEncoder, Outcome<R>, &mut Frame),
 {
-    fn new(start: S, last: L) -> Self {
+    fn new(start: S, finish: L) -> Self {
         Self {
             start,
-            last,
+            finish,
             running: None,
-            framing: None,
+            encoder: None,
             limit: None,
         }
     }
 }
 
-impl<S, F, R, L> Handling for MethodHandling<S, F, R, L>
+impl<S, F, R, L> HandlerSlot for MethodSlot<S, F, R, L>
 where
     S: Fn(Call<'_>) -> Running<F, R> + Send,
     F: Future<Output = Result<R, Status>> + Send,
-    L: Fn(Framing, Outcome<R>, &mut Frame) + Send,
+    L: Fn(ReplyEncoder, Outcome<R>, &mut Frame) + Send,
 {
-    fn begin(self: Pin<&mut Self>, call: Call<'_>) {
+    fn start(self: Pin<&mut Self>, call: Call<'_>) {
         let mut this = self.project();
-        *this.framing = Some(call.framing);
+        *this.encoder = Some(call.encoder);
         *this.limit = call.timeout.map(|time| {
-            Box::new(Limit {
-                time: TimeLimit::new(time),
+            Box::new(TimeoutState {
+                time: HandlerTimeout::new(time),
                 context: call.context.clone(),
                 queue: Arc::clone(call.queue),
             })
@@ -197,7 +198,7 @@ where
 
     fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>, reply: &mut Frame) -> Poll<()> {
         let mut this = self.project();
-        let (Some(framing), last) = (*this.framing, this.last) else {
+        let (Some(encoder), finish) = (*this.encoder, this.finish) else {
             return Poll::Ready(());
         };
         // Encoding can run user code, so it can panic too.
@@ -206,25 +207,29 @@ where
                 return Poll::Ready(());
             };
             let outcome = ready!(handler.poll(cx));
-            last(framing, Ok(outcome), reply);
+            finish(encoder, Ok(outcome), reply);
             Poll::Ready(())
         });
         let polled = polled.unwrap_or_else(|panicked| {
-            last(framing, Err(panicked), reply);
+            finish(encoder, Err(panicked), reply);
             Poll::Ready(())
         });
         if polled.is_ready() {
             this.running.set(None);
-            if this.limit.take().is_some_and(|limit| limit.time.is_over()) {
+            if this
+                .limit
+                .take()
+                .is_some_and(|limit| limit.time.has_expired())
+            {
                 // The timeout error was already sent.
                 reply.clear();
             }
             return Poll::Ready(());
         }
         if let Some(limit) = this.limit {
-            let status = ready!(limit.time.poll_over(cx));
+            let status = ready!(limit.time.poll_expired(cx));
             if !limit.context.is_abandoned()
-                && let Some(frame) = framing.failure(&status)
+                && let Some(frame) = encoder.failure(&status)
             {
                 // Small messages are exempt from the reply budget.
                 let _ = limit.queue.push_reply(&frame);
@@ -235,26 +240,26 @@ where
 }
 
 /// Encodes the reply or error of a unary call.
-pub(crate) fn reply(framing: Framing, outcome: Outcome<impl Message>, frame: &mut Frame) {
-    let reply = outcome.unwrap_or_else(|it| Err(panicked(framing.method, &it)));
-    if let Err(status) = reply.and_then(|reply| framing.reply(&reply, frame)) {
-        fail(framing, &status, frame);
+pub(crate) fn reply(encoder: ReplyEncoder, outcome: Outcome<impl Message>, frame: &mut Frame) {
+    let reply = outcome.unwrap_or_else(|it| Err(panicked(encoder.method, &it)));
+    if let Err(status) = reply.and_then(|reply| encoder.reply(&reply, frame)) {
+        fail(encoder, &status, frame);
     }
 }
 
 /// Encodes the error of a one-way call that was rejected or panicked. Success has no reply.
 #[inline]
-pub(crate) fn no_reply(framing: Framing, outcome: Outcome<()>, frame: &mut Frame) {
-    if let Err(status) = outcome.unwrap_or_else(|it| Err(panicked(framing.method, &it))) {
-        fail(framing, &status, frame);
+pub(crate) fn no_reply(encoder: ReplyEncoder, outcome: Outcome<()>, frame: &mut Frame) {
+    if let Err(status) = outcome.unwrap_or_else(|it| Err(panicked(encoder.method, &it))) {
+        fail(encoder, &status, frame);
     }
 }
 
 /// Returns the factory for a unary or one-way method. `finish` encodes the handler's result.
-pub(crate) fn with_one<M: Method, R, Fut>(
+pub(crate) fn unary_factory<M: Method, R, Fut>(
     handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
-    last: impl Fn(Framing, Outcome<R>, &mut Frame) + Copy + Send + Sync + 'static,
-) -> Arc<Answering>
+    finish: impl Fn(ReplyEncoder, Outcome<R>, &mut Frame) + Copy + Send + Sync + 'static,
+) -> Arc<MakeHandler>
 where
     R: Message + 'static,
     Fut: Future<Output = Result<R, Status>> + Send + 'static,
@@ -265,7 +270,7 @@ where
             (None, Ok(request)) => Running::Left(handler(call.context, request)),
             (interceptors, request) => {
                 let handler = handler.clone();
-                Running::Right(within::<M, R, _>(
+                Running::Right(intercepted::<M, R, _>(
                     interceptors,
                     call.context,
                     request,
@@ -273,69 +278,71 @@ where
                 ))
             }
         };
-        Box::pin(MethodHandling::new(start, last))
+        Box::pin(MethodSlot::new(start, finish))
     })
 }
 
 /// Returns the factory for a server-streaming method.
-pub(crate) fn with_many<M: Method, Fut>(
+pub(crate) fn streaming_factory<M: Method, Fut>(
     handler: impl Fn(Context, M::Request, ReplySink<M::Reply>) -> Fut + Clone + Send + Sync + 'static,
-) -> Arc<Answering>
+) -> Arc<MakeHandler>
 where
     Fut: Future<Output = Result<(), Status>> + Send + 'static,
 {
-    let end = |framing: Framing, outcome: Outcome<()>, frame: &mut Frame| match outcome
-        .unwrap_or_else(|it| Err(panicked(framing.method, &it)))
+    let end = |encoder: ReplyEncoder, outcome: Outcome<()>, frame: &mut Frame| match outcome
+        .unwrap_or_else(|it| Err(panicked(encoder.method, &it)))
     {
-        Ok(()) => *frame = framing.end().unwrap_or_default(),
-        Err(status) => fail(framing, &status, frame),
+        Ok(()) => *frame = encoder.end().unwrap_or_default(),
+        Err(status) => fail(encoder, &status, frame),
     };
     Arc::new(move || {
         let handler = handler.clone();
         let start = move |call: Call<'_>| {
             let (context, queue) = (call.context.clone(), Arc::clone(call.queue));
-            let (sink, emptied) = ReplySink::on_stream(context, call.framing, queue);
+            let (sink, sink_finished) = ReplySink::on_stream(context, call.encoder, queue);
             let (handler, request) = (handler.clone(), decode::<M>(call.request));
             let handler = move |context, request| handler(context, request, sink);
-            let handling = within::<M, (), _>(call.interceptors, call.context, request, handler);
+            let future = intercepted::<M, (), _>(call.interceptors, call.context, request, handler);
             Running::Left(async move {
-                handling.await?;
+                future.await?;
                 // A sink error fails the call even if the handler returned `Ok`.
-                emptied.await
+                sink_finished.await
             })
         };
-        Box::pin(MethodHandling::new(start, end))
+        Box::pin(MethodSlot::new(start, end))
     })
 }
 
 /// Encodes an error reply into `frame`.
 #[cold]
-fn fail(framing: Framing, status: &Status, frame: &mut Frame) {
-    *frame = framing.failure(status).unwrap_or_default();
+fn fail(encoder: ReplyEncoder, status: &Status, frame: &mut Frame) {
+    *frame = encoder.failure(status).unwrap_or_default();
 }
 
 /// Max length of an unknown method's name in an error message.
-const NAME_SHOWN: usize = 256;
+const MAX_SHOWN_NAME_BYTES: usize = 256;
 
 /// Returns a slot that rejects unknown methods, after running the interceptors. It expects the method name as the
 /// payload.
-pub(crate) fn refusing() -> Pin<Box<dyn Handling>> {
+pub(crate) fn unknown_method_slot() -> Pin<Box<dyn HandlerSlot>> {
     let start = |call: Call<'_>| {
         let name: Box<[u8]> = call.request.bytes().into();
         // Truncate first, because lossy conversion expands invalid UTF-8.
-        let shown = String::from_utf8_lossy(name.get(..NAME_SHOWN).unwrap_or(&name)).into_owned();
-        let refusal = Status::unimplemented(format!("there is no method {shown:?} here"));
+        let shown =
+            String::from_utf8_lossy(name.get(..MAX_SHOWN_NAME_BYTES).unwrap_or(&name)).into_owned();
+        let rejection = Status::unimplemented(format!("there is no method {shown:?} here"));
         let interceptors = call.interceptors.cloned();
-        let refused = Interceptors::refuse(interceptors, call.context, slashed(shown), refusal);
-        Running::Left(refused.map(|refusal| Ok((name, refusal))))
+        let refused = Interceptors::refuse(interceptors, call.context, slashed(shown), rejection);
+        Running::Left(refused.map(|rejection| Ok((name, rejection))))
     };
-    let last = |framing: Framing, outcome: Outcome<(Box<[u8]>, Status)>, frame: &mut Frame| {
-        if let Ok(Ok((name, refusal))) = outcome {
-            let refused = failure(framing.number, MethodName::Received(&name), &refusal);
-            *frame = refused.unwrap_or_default();
-        }
-    };
-    Box::pin(MethodHandling::new(start, last))
+    let finish =
+        |encoder: ReplyEncoder, outcome: Outcome<(Box<[u8]>, Status)>, frame: &mut Frame| {
+            if let Ok(Ok((name, rejection))) = outcome {
+                let refused = failure(encoder.number, MethodName::Received(&name), &rejection);
+                *frame = refused.unwrap_or_default();
+            }
+        };
+    Box::pin(MethodSlot::new(start, finish))
 }
 
 /// Converts `package.Service.Method` to `package.Service/Method`.
@@ -362,7 +369,7 @@ mod tests {
         let mut methods = Methods::default();
         assert_eq!(methods.len(), 0);
         for method in METHODS.iter().chain(&METHODS) {
-            methods.insert(method, Arc::new(refusing), None);
+            methods.insert(method, Arc::new(unknown_method_slot), None);
         }
         assert_eq!(methods.len(), METHODS.len());
         for method in &METHODS {

@@ -10,40 +10,40 @@ use crate::observe::telemetry;
 use crate::server::handler::Context;
 
 /// Time between checks while requests are queued. The client is notified from the second check on.
-const INTERVAL: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The check at which a blocking handler is logged, one second after the first.
-const REPORTED: u32 = 11;
+const CHECKS_BEFORE_LOG: u32 = 11;
 
 /// Monitor for the handler in a stream's dispatch slot. That handler deadlocks if it waits, through a peer, for a
 /// request queued behind it.
 #[derive(Debug, Default)]
-pub(super) struct HeldTurn {
+pub(super) struct BlockingDetector {
     /// Timer for the next check, while requests are queued.
     next: Option<Pin<Box<Sleep>>>,
     /// The number of checks that found the same handler blocking.
-    seen: u32,
+    checks: u32,
     /// The backlog length when the client was last notified.
-    told: usize,
+    notified: usize,
 }
 
-impl HeldTurn {
+impl BlockingDetector {
     /// Resets the counters when a new handler starts.
     #[inline]
-    pub(super) fn pass(&mut self) {
-        (self.seen, self.told) = (0, 0);
+    pub(super) fn reset(&mut self) {
+        (self.checks, self.notified) = (0, 0);
     }
 
     /// Returns whether the handler has blocked the stream long enough to be logged.
     #[inline]
     pub(super) fn is_reported(&self) -> bool {
-        self.seen >= REPORTED
+        self.checks >= CHECKS_BEFORE_LOG
     }
 
     /// Runs a check if one is due, and schedules the next. Returns whether to notify the client that `holder` blocks
     /// `waiting` requests. Call this before the stream's task goes idle.
     #[inline]
-    pub(super) fn look(
+    pub(super) fn check(
         &mut self,
         holder: Option<&Context>,
         waiting: usize,
@@ -58,19 +58,19 @@ impl HeldTurn {
                 false
             }
             (_, Some(holder)) => {
-                let next = self.next.insert(Box::pin(sleep(INTERVAL)));
+                let next = self.next.insert(Box::pin(sleep(CHECK_INTERVAL)));
                 // Registers the waker.
                 let _ = next.as_mut().poll(cx);
-                self.seen = self.seen.saturating_add(1);
-                if self.seen == REPORTED {
+                self.checks = self.checks.saturating_add(1);
+                if self.checks == CHECKS_BEFORE_LOG {
                     report(holder, waiting, cx);
                 }
                 // Notify again only if the backlog has grown.
-                let tell = self.seen > 1 && waiting > self.told;
-                if tell {
-                    self.told = waiting;
+                let notify = self.checks > 1 && waiting > self.notified;
+                if notify {
+                    self.notified = waiting;
                 }
-                tell
+                notify
             }
         }
     }

@@ -12,14 +12,14 @@ use tonic::Status;
 use crate::rpc::{Alarm, Deadline, parse_grpc_timeout};
 use crate::wire::{Head, KEEP_ALIVE};
 
-const SHORTEST: Duration = Duration::from_secs(1);
-const LONGEST: Duration = Duration::from_secs(60 * 60);
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
 /// Parses and clamps the interval that the client requests. Returns `None` if it is malformed.
 pub(super) fn interval(interval: &str) -> Option<Duration> {
     let asked = parse_grpc_timeout(interval)?;
     let whole = Duration::from_millis(u64::try_from(asked.as_millis()).unwrap_or(u64::MAX));
-    Some(whole.clamp(SHORTEST, LONGEST))
+    Some(whole.clamp(MIN_INTERVAL, MAX_INTERVAL))
 }
 
 /// A timer that yields a keepalive message when the stream has been idle for an interval.
@@ -56,7 +56,7 @@ impl KeepAlive {
     }
 
     /// Records that the stream sent a message.
-    pub(super) fn note_sent(&mut self) {
+    pub(super) fn record_sent(&mut self) {
         self.sent = Instant::now();
     }
 
@@ -66,7 +66,7 @@ impl KeepAlive {
             ready!(Pin::new(&mut self.alarm).poll(cx));
             let is_due = self.sent.elapsed() >= self.interval;
             if is_due {
-                self.note_sent();
+                self.record_sent();
             }
             // Set here, once per interval, rather than for each message that is sent.
             self.alarm = Deadline::at(self.sent + self.interval).alarm();

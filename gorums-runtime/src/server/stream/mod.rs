@@ -10,5 +10,5 @@ mod scheduler;
 mod service;
 mod session;
 
-pub(crate) use dispatch::{Answering, no_reply, reply, with_many, with_one};
+pub(crate) use dispatch::{MakeHandler, no_reply, reply, streaming_factory, unary_factory};
 pub(crate) use service::NodeStreams;

@@ -34,21 +34,21 @@ struct Client {
     /// The number of each registered stream, and the token that aborts it.
     streams: Vec<(u64, CancellationToken)>,
     /// Held by the stream whose requests are being handled.
-    line: Arc<tokio::sync::Mutex<()>>,
+    ordering: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// A stream's entry in [`NamedClients`], removed on drop.
-pub(super) struct StreamPlace {
+pub(super) struct StreamEntry {
     clients: NamedClients,
     stream: StreamName,
-    line: Arc<tokio::sync::Mutex<()>>,
+    ordering: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// The right to start handlers. Only one of a client's streams holds it at a time.
-pub(super) struct Turn {
+pub(super) struct OrderingGuard {
     // Field order matters: the client's entry must outlive the lock guard.
-    _line: OwnedMutexGuard<()>,
-    _membership: Arc<StreamPlace>,
+    _lock: OwnedMutexGuard<()>,
+    _entry: Arc<StreamEntry>,
 }
 
 impl NamedClients {
@@ -58,12 +58,12 @@ impl NamedClients {
     /// # Errors
     ///
     /// If the client has already opened a stream with the same or a higher number.
-    pub(super) fn enter(
+    pub(super) fn register(
         &self,
         stream: StreamName,
         end: &CancellationToken,
         follows: bool,
-    ) -> Result<Arc<StreamPlace>, Status> {
+    ) -> Result<Arc<StreamEntry>, Status> {
         let StreamName { client, number } = stream;
         let mut clients = self.0.lock();
         let entry = clients.entry(client).or_default();
@@ -77,21 +77,21 @@ impl NamedClients {
             entry.streams.iter().for_each(|(_, older)| older.cancel());
         }
         entry.streams.push((number, end.clone()));
-        let line = Arc::clone(&entry.line);
-        Ok(Arc::new(StreamPlace {
+        let ordering = Arc::clone(&entry.ordering);
+        Ok(Arc::new(StreamEntry {
             clients: self.clone(),
             stream,
-            line,
+            ordering,
         }))
     }
 }
 
-impl StreamPlace {
+impl StreamEntry {
     /// Waits until the client's older streams have released the ordering lock.
-    pub(super) async fn turn(self: Arc<Self>) -> Turn {
-        Turn {
-            _line: Arc::clone(&self.line).lock_owned().await,
-            _membership: self,
+    pub(super) async fn acquire(self: Arc<Self>) -> OrderingGuard {
+        OrderingGuard {
+            _lock: Arc::clone(&self.ordering).lock_owned().await,
+            _entry: self,
         }
     }
 
@@ -103,7 +103,7 @@ impl StreamPlace {
     }
 }
 
-impl Drop for StreamPlace {
+impl Drop for StreamEntry {
     fn drop(&mut self) {
         if let Entry::Occupied(mut entry) = self.clients.0.lock().entry(self.stream.client) {
             let streams = &mut entry.get_mut().streams;
@@ -122,7 +122,11 @@ mod tests {
 
     use super::*;
 
-    fn enter(clients: &NamedClients, client: u128, number: u64) -> Result<Arc<StreamPlace>, Code> {
+    fn register(
+        clients: &NamedClients,
+        client: u128,
+        number: u64,
+    ) -> Result<Arc<StreamEntry>, Code> {
         enter_with(clients, client, number, &CancellationToken::new())
     }
 
@@ -131,9 +135,9 @@ mod tests {
         client: u128,
         number: u64,
         end: &CancellationToken,
-    ) -> Result<Arc<StreamPlace>, Code> {
+    ) -> Result<Arc<StreamEntry>, Code> {
         let client = ClientName(client);
-        let entered = clients.enter(StreamName { client, number }, end, false);
+        let entered = clients.register(StreamName { client, number }, end, false);
         entered.map_err(|status| status.code())
     }
 
@@ -147,7 +151,7 @@ mod tests {
         assert_eq!(ended(), [false; 3]);
         let second = enter_with(&clients, 1, 9, &ends[2]).expect("it is newer");
         for number in [0, 4, 8, 9] {
-            let refused = enter(&clients, 1, number).map(drop);
+            let refused = register(&clients, 1, number).map(drop);
             assert_eq!(refused, Err(Code::Aborted), "{number}");
         }
         assert_eq!(ended(), [true, false, false]);
@@ -158,31 +162,31 @@ mod tests {
     fn streams_acquire_the_lock_in_order() {
         let clients = NamedClients::default();
         let [first, second, third] =
-            [1, 2, 3].map(|number| enter(&clients, 1, number).expect("it is newer"));
-        let turn = first.turn().now_or_never().expect("it is the first");
-        let mut waiting = Box::pin(second.turn());
+            [1, 2, 3].map(|number| register(&clients, 1, number).expect("it is newer"));
+        let guard = first.acquire().now_or_never().expect("it is the first");
+        let mut waiting = Box::pin(second.acquire());
         assert!((&mut waiting).now_or_never().is_none());
-        let mut newest = Box::pin(third.turn());
+        let mut newest = Box::pin(third.acquire());
         assert!((&mut newest).now_or_never().is_none());
         drop(waiting);
         assert!((&mut newest).now_or_never().is_none());
-        drop(turn);
+        drop(guard);
         assert!(newest.now_or_never().is_some());
     }
 
     #[test]
     fn client_is_removed_with_its_last_stream_and_guard() {
         let clients = NamedClients::default();
-        let first = enter(&clients, 1, 1).expect("it is the first");
-        let turn = Arc::clone(&first)
-            .turn()
+        let first = register(&clients, 1, 1).expect("it is the first");
+        let guard = Arc::clone(&first)
+            .acquire()
             .now_or_never()
             .expect("it is free");
         drop(first);
-        drop(enter(&clients, 1, 2).expect("it is newer"));
-        assert_eq!(enter(&clients, 1, 2).map(drop), Err(Code::Aborted));
+        drop(register(&clients, 1, 2).expect("it is newer"));
+        assert_eq!(register(&clients, 1, 2).map(drop), Err(Code::Aborted));
         assert_eq!(clients.0.lock().len(), 1);
-        drop(turn);
+        drop(guard);
         assert!(clients.0.lock().is_empty());
     }
 }

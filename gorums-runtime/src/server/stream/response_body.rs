@@ -11,7 +11,7 @@ use tonic::Status;
 
 use super::keepalive::KeepAlive;
 use crate::net::io::MAX_FRAME;
-use crate::server::limits::{PolledFrame, ResponseSource, Visit, trailers};
+use crate::server::limits::{PolledFrame, QuotaGuard, ResponseSource, trailers};
 use crate::wire::{CarryingBody, MessageSource, Queue, WholeMessages};
 
 /// The transport's end of a session: its replies and the server's reverse calls. Dropping it aborts the session.
@@ -24,7 +24,7 @@ pub(super) struct Outgoing {
     /// Cancelling this token aborts the session.
     pub(super) ended: CancellationToken,
     /// Counts the stream against its client's limits.
-    pub(super) visit: Visit,
+    pub(super) quota: QuotaGuard,
     /// Counts the stream as open, for shutdown and metrics.
     pub(super) _open: TaskTrackerToken,
 }
@@ -69,7 +69,7 @@ impl StreamResponse {
             if messages.is_pending() {
                 return keep_alive.poll_message(cx).map(Some);
             }
-            keep_alive.note_sent();
+            keep_alive.record_sent();
         }
         Poll::Ready(ready!(messages).map(WholeMessages::into_bytes))
     }

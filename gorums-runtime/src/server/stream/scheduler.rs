@@ -11,27 +11,27 @@ use futures::future::BoxFuture;
 use tonic::Status;
 
 use super::backlog::Backlog;
-use super::dispatch::{Call, Handling};
-use super::head_of_line::HeldTurn;
-use super::ordering::Turn;
+use super::dispatch::{Call, HandlerSlot};
+use super::head_of_line::BlockingDetector;
+use super::ordering::OrderingGuard;
 use crate::client::nested::KeptTurn;
 use crate::observe::metrics::HandlerBurst;
 use crate::rpc::MethodDescriptor;
-use crate::server::handler::{Context, Framing, Watch, reply, watched};
-use crate::server::limits::{Counted, StreamLimits};
+use crate::server::handler::{Context, ReplyEncoder, SlowPollDetector, reply, timed_poll};
+use crate::server::limits::{Reservation, StreamLimits};
 use crate::util::{Mutex, Panicked, guard};
 use crate::wire::{Frame, Queue};
 
 /// The queued requests and running handlers of one stream.
 #[derive(Default)]
-pub(super) struct Work {
+pub(super) struct Scheduler {
     pub(super) backlog: Backlog,
     /// The call in the dispatch slot. The next request waits until its handler returns or is released.
-    current: Option<Begun>,
-    held_turn: HeldTurn,
-    pub(super) watch: Watch,
+    current: Option<RunningHandler>,
+    blocking: BlockingDetector,
+    pub(super) slow_polls: SlowPollDetector,
     /// The current handler and its method index. Kept for the next call, which usually has the same method.
-    handling: Option<(usize, Pin<Box<dyn Handling>>)>,
+    slot: Option<(usize, Pin<Box<dyn HandlerSlot>>)>,
     /// Reusable buffer for encoding replies.
     reply: Frame,
     /// Reusable allocation for the next call's context.
@@ -41,9 +41,9 @@ pub(super) struct Work {
     /// must be based on the same count.
     running: usize,
     /// Pending while an older stream of the client has requests to start. Requests wait in the backlog meanwhile.
-    next_turn: Option<BoxFuture<'static, Turn>>,
+    pending_ordering: Option<BoxFuture<'static, OrderingGuard>>,
     /// Held while this stream may start handlers. Only named clients have one.
-    turn: Option<Turn>,
+    ordering: Option<OrderingGuard>,
     /// The index of the method that the last request called.
     pub(super) last_method: usize,
     /// Whether the client has sent its last request. It may still reply to reverse calls.
@@ -54,23 +54,23 @@ pub(super) struct Work {
     pub(super) is_rejecting: bool,
     pub(super) burst: HandlerBurst,
     /// The backlog length last reported to the metrics.
-    pub(super) noted: usize,
+    pub(super) reported_backlog: usize,
 }
 
 /// A call whose handler has started.
-struct Begun {
-    framing: Framing,
+struct RunningHandler {
+    encoder: ReplyEncoder,
     context: Context,
 }
 
-impl Begun {
+impl RunningHandler {
     /// Polls a handler that is blocking the stream, in a scope that lets its nested calls detect a self-deadlock.
     #[cold]
-    fn poll_long<T>(&self, poll: impl FnOnce() -> T) -> T {
+    fn poll_blocking<T>(&self, poll: impl FnOnce() -> T) -> T {
         match self.context.peer() {
             Some(caller) => KeptTurn {
                 caller,
-                number: self.framing.number,
+                number: self.encoder.number,
             }
             .poll(poll),
             None => poll(),
@@ -84,54 +84,54 @@ impl Begun {
         if answer.as_slice().is_empty() || self.context.is_abandoned() {
             return Ok(());
         }
-        reply(queue, answer).or_else(|status| self.framing.refuse(&status, queue))
+        reply(queue, answer).or_else(|status| self.encoder.refuse(&status, queue))
     }
 }
 
-impl Work {
+impl Scheduler {
     /// Creates an idle scheduler whose backlog is charged to `reservation`.
-    pub(super) fn new(limits: StreamLimits, counted: Counted) -> Self {
+    pub(super) fn new(limits: StreamLimits, reservation: Reservation) -> Self {
         Self {
-            backlog: Backlog::new(limits, counted),
+            backlog: Backlog::new(limits, reservation),
             ..Self::default()
         }
     }
 
     /// Starts no handler until `ordering` completes.
-    pub(super) fn wait_for_turn(&mut self, turn: BoxFuture<'static, Turn>) {
-        self.next_turn = Some(turn);
+    pub(super) fn wait_for_ordering(&mut self, ordering: BoxFuture<'static, OrderingGuard>) {
+        self.pending_ordering = Some(ordering);
     }
 
     /// Catches up with other tasks: released handlers and the client's older streams.
     #[inline]
     pub(super) fn refresh(&mut self, cx: &mut task::Context<'_>) {
         self.running = self.released.len();
-        if let Some(next_turn) = &mut self.next_turn
-            && let Poll::Ready(turn) = next_turn.as_mut().poll(cx)
+        if let Some(pending_ordering) = &mut self.pending_ordering
+            && let Poll::Ready(ordering) = pending_ordering.as_mut().poll(cx)
         {
-            (self.turn, self.next_turn) = (Some(turn), None);
+            (self.ordering, self.pending_ordering) = (Some(ordering), None);
         }
     }
 
     /// Starts `call` in the dispatch slot. `index` identifies its method. After a panic, the slot stays free.
     #[inline]
-    pub(super) fn begin(
+    pub(super) fn start(
         &mut self,
         index: usize,
-        answering: impl FnOnce() -> Pin<Box<dyn Handling>>,
+        make_handler: impl FnOnce() -> Pin<Box<dyn HandlerSlot>>,
         call: Call<'_>,
     ) -> Result<(), Panicked> {
-        let (framing, context) = (call.framing, call.context.clone());
-        let last = self.handling.take().filter(|(of, _)| *of == index);
+        let (encoder, context) = (call.encoder, call.context.clone());
+        let last = self.slot.take().filter(|(of, _)| *of == index);
         guard(|| {
-            let (_, handling) = self
-                .handling
-                .insert(last.unwrap_or_else(|| (index, answering())));
-            handling.as_mut().begin(call);
+            let (_, slot) = self
+                .slot
+                .insert(last.unwrap_or_else(|| (index, make_handler())));
+            slot.as_mut().start(call);
         })
-        .inspect_err(|_| self.handling = None)?;
-        self.current = Some(Begun { framing, context });
-        self.held_turn.pass();
+        .inspect_err(|_| self.slot = None)?;
+        self.current = Some(RunningHandler { encoder, context });
+        self.blocking.reset();
         Ok(())
     }
 
@@ -142,25 +142,25 @@ impl Work {
         queue: &Arc<Queue>,
         cx: &mut task::Context<'_>,
     ) -> Poll<Result<(), Status>> {
-        if let Some(begun) = &self.current
-            && let Some((_, handling)) = &mut self.handling
+        if let Some(running) = &self.current
+            && let Some((_, slot)) = &mut self.slot
         {
-            let (handling, answer) = (handling.as_mut(), &mut self.reply);
-            let polled = if self.held_turn.is_reported() {
-                begun.poll_long(|| handling.poll(cx, answer))
+            let (slot, answer) = (slot.as_mut(), &mut self.reply);
+            let polled = if self.blocking.is_reported() {
+                running.poll_blocking(|| slot.poll(cx, answer))
             } else {
-                handling.poll(cx, answer)
+                slot.poll(cx, answer)
             };
-            self.watch.note(begun.context.method());
+            self.slow_polls.record(running.context.method());
             if polled.is_ready() {
-                let sent = begun.answer(answer, queue);
+                let sent = running.answer(answer, queue);
                 answer.clear();
-                let context = self.current.take().map(|begun| begun.context);
+                let context = self.current.take().map(|running| running.context);
                 self.spare_context = context.and_then(Context::recycle);
                 return Poll::Ready(sent);
             }
-            let may_release = self.running + 1 < self.backlog.most_handlers();
-            if may_release && begun.context.poll_released(cx).is_ready() {
+            let may_release = self.running + 1 < self.backlog.max_handlers();
+            if may_release && running.context.poll_released(cx).is_ready() {
                 self.release(queue);
                 return Poll::Ready(Ok(()));
             }
@@ -172,9 +172,9 @@ impl Work {
     /// not enqueue even an error reply.
     pub(super) fn poll_released(&self, cx: &task::Context<'_>) -> Poll<Result<(), Status>> {
         let current = usize::from(self.current.is_some());
-        let most = self.backlog.most_handlers().saturating_sub(current);
+        let max = self.backlog.max_handlers().saturating_sub(current);
         let awaited = match self.running {
-            running if running >= most => most,
+            running if running >= max => max,
             1.. if self.closed || self.is_rejecting => 1,
             _ => 0,
         };
@@ -184,26 +184,26 @@ impl Work {
     /// Checks for head-of-line blocking. If the client should be notified, returns the blocking call's number and
     /// method, and the handler limit if that is the cause.
     #[inline]
-    pub(super) fn watch_turn(
+    pub(super) fn check_blocking(
         &mut self,
         cx: &mut task::Context<'_>,
     ) -> Option<(u64, &'static MethodDescriptor, Option<usize>)> {
         let waiting = self.backlog.len();
         let current = self.current.as_ref().filter(|_| waiting > 0);
-        let holder = current.map(|begun| &begun.context);
-        let is_told = self.held_turn.look(holder, waiting, cx);
-        let begun = current.filter(|_| is_told)?;
-        let is_released = begun.context.poll_released(cx).is_ready();
-        let limit = is_released.then(|| self.backlog.most_handlers());
-        Some((begun.framing.number, begun.context.method(), limit))
+        let holder = current.map(|running| &running.context);
+        let should_notify = self.blocking.check(holder, waiting, cx);
+        let running = current.filter(|_| should_notify)?;
+        let is_released = running.context.poll_released(cx).is_ready();
+        let limit = is_released.then(|| self.backlog.max_handlers());
+        Some((running.encoder.number, running.context.method(), limit))
     }
 
     /// Returns whether another handler may start.
     #[inline]
-    pub(super) fn has_turn(&self) -> bool {
+    pub(super) fn can_start(&self) -> bool {
         self.current.is_none()
-            && self.next_turn.is_none()
-            && self.running < self.backlog.most_handlers()
+            && self.pending_ordering.is_none()
+            && self.running < self.backlog.max_handlers()
     }
 
     /// Returns whether all requests are handled and no more will be accepted.
@@ -217,22 +217,22 @@ impl Work {
 
     /// Releases the ordering lock to the client's next stream, if this one has no more requests to start.
     #[inline]
-    pub(super) fn pass_turn(&mut self) {
+    pub(super) fn release_ordering(&mut self) {
         let is_last = self.closed || self.is_last || self.is_rejecting;
         if is_last && self.current.is_none() && self.backlog.is_empty() {
-            self.turn = None;
+            self.ordering = None;
         }
     }
 
     /// Moves the current handler to its own task, which frees the dispatch slot.
     fn release(&mut self, queue: &Arc<Queue>) {
-        if let (Some(begun), Some((_, handling))) = (self.current.take(), self.handling.take()) {
-            let (number, queue) = (begun.framing.number, Arc::clone(queue));
-            let released = self.released.add(number, begun.context.clone());
+        if let (Some(running), Some((_, slot))) = (self.current.take(), self.slot.take()) {
+            let (number, queue) = (running.encoder.number, Arc::clone(queue));
+            let released = self.released.add(number, running.context.clone());
             self.running += 1;
             tokio::spawn(async move {
-                let answer = run(handling, begun.context.method()).await;
-                released.end(begun.answer(&answer, &queue));
+                let answer = run(slot, running.context.method()).await;
+                released.end(running.answer(&answer, &queue));
             });
         }
     }
@@ -240,52 +240,56 @@ impl Work {
     /// Cancels the client's calls with this number.
     pub(super) fn cancel(&mut self, number: u64) {
         let current = self.current.as_ref();
-        if let Some(begun) = current.filter(|begun| begun.framing.number == number) {
-            begun.context.abandon();
+        if let Some(running) = current.filter(|running| running.encoder.number == number) {
+            running.context.cancel();
         }
         self.released.cancel(number);
-        self.backlog.withdraw(number);
+        self.backlog.cancel(number);
     }
 
     /// Cancels the contexts of all running handlers, and drops the backlog.
     pub(super) fn cancel_all(&mut self) {
-        (self.backlog, self.next_turn) = Default::default();
+        (self.backlog, self.pending_ordering) = Default::default();
         self.released.cancel_all();
-        if let Some(begun) = &self.current {
-            begun.context.abandon();
+        if let Some(running) = &self.current {
+            running.context.cancel();
         }
     }
 
     /// Waits for the handlers that still run after the stream has ended.
     pub(super) async fn join(self) {
-        match (self.current, self.handling) {
-            (Some(begun), Some((_, handling))) => finish(handling, begun.context, self.turn).await,
-            _ => drop(self.turn),
+        match (self.current, self.slot) {
+            (Some(running), Some((_, slot))) => finish(slot, running.context, self.ordering).await,
+            _ => drop(self.ordering),
         }
         while poll_fn(|cx| self.released.poll_fewer(1, cx)).await.is_err() {}
     }
 }
 
 /// Runs a handler to completion, and returns the call's final message.
-async fn run(mut handling: Pin<Box<dyn Handling>>, method: &MethodDescriptor) -> Frame {
+async fn run(mut slot: Pin<Box<dyn HandlerSlot>>, method: &MethodDescriptor) -> Frame {
     let mut answer = Frame::default();
-    poll_fn(|cx| watched(method, || handling.as_mut().poll(cx, &mut answer))).await;
+    poll_fn(|cx| timed_poll(method, || slot.as_mut().poll(cx, &mut answer))).await;
     answer
 }
 
 /// Runs the current handler of a closed stream to completion. Holds `ordering` until the handler returns or is
 /// released.
-async fn finish(handling: Pin<Box<dyn Handling>>, context: Context, turn: Option<Turn>) {
+async fn finish(
+    slot: Pin<Box<dyn HandlerSlot>>,
+    context: Context,
+    ordering: Option<OrderingGuard>,
+) {
     let released = poll_fn(|cx| context.poll_released(cx));
-    let mut handling = pin!(run(handling, context.method()));
+    let mut slot = pin!(run(slot, context.method()));
     tokio::select! {
         biased;
-        _ = &mut handling => return,
+        _ = &mut slot => return,
         () = released => {}
     }
-    drop(turn);
+    drop(ordering);
     // The stream is closed, so the reply is discarded.
-    handling.await;
+    slot.await;
 }
 
 /// A stream's released handlers, each in its own task. They wake the stream only when it is waiting for them.
@@ -355,27 +359,27 @@ impl ReleasedHandlers {
         let contexts = ids.iter().filter_map(|id| state.contexts.remove(id));
         let contexts: Vec<Context> = contexts.collect();
         drop(state);
-        contexts.iter().for_each(Context::abandon);
+        contexts.iter().for_each(Context::cancel);
     }
 
     /// Cancels all handlers.
     fn cancel_all(&self) {
         let contexts = std::mem::take(&mut self.0.state.lock().contexts);
-        contexts.values().for_each(Context::abandon);
+        contexts.values().for_each(Context::cancel);
     }
 
     /// Returns `Ready` when fewer than `max` handlers are running, or with an error when one could not enqueue its
     /// reply. With a `max` of 0, it waits only for an error.
-    fn poll_fewer(&self, most: usize, cx: &task::Context<'_>) -> Poll<Result<(), Status>> {
+    fn poll_fewer(&self, max: usize, cx: &task::Context<'_>) -> Poll<Result<(), Status>> {
         let mut state = self.0.state.lock();
         if let Some(failure) = state.failure.take() {
             self.0.running.fetch_sub(1, Ordering::Release);
             return Poll::Ready(Err(failure));
         }
-        if self.len() < most {
+        if self.len() < max {
             return Poll::Ready(Ok(()));
         }
-        state.awaited = most;
+        state.awaited = max;
         match &mut state.stream {
             Some(stream) => stream.clone_from(cx.waker()),
             None => state.stream = Some(cx.waker().clone()),

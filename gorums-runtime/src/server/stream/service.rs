@@ -16,7 +16,7 @@ use tonic::metadata::MetadataMap;
 use tonic::server::NamedService;
 use tonic::{Request, Status};
 
-use super::dispatch::{Answering, Methods};
+use super::dispatch::{MakeHandler, Methods};
 use super::keepalive::{self, KeepAlive};
 use super::ordering::{ClientName, NamedClients, StreamName};
 use super::response_body::{Outgoing, StreamResponse};
@@ -27,11 +27,13 @@ use crate::observe::metrics::{
     Metrics, SERVER_STREAMS, SERVER_UNREAD, Samples, ServerMeter, Source,
 };
 use crate::rpc::{DYNAMIC, MethodDescriptor, NodeId, claimed_id};
-use crate::server::handler::Terms;
+use crate::server::handler::ServerShared;
 #[cfg(feature = "metrics")]
-use crate::server::limits::Peers;
-use crate::server::limits::{ChunkedBody, Counted, RefusedStreams};
-use crate::server::peer::{Caller, Claim, Clients, Member, Peer, Process, Retired, address};
+use crate::server::limits::AddressQuotas;
+use crate::server::limits::{ChunkedBody, RejectDelay, Reservation};
+use crate::server::peer::{
+    CallbackNode, Clients, DrainExpired, Member, Peer, Process, Registration, address,
+};
 use crate::util::debug_fields;
 use crate::wire::{
     ACCEPTED, CLIENT, Capacity, CarryingBody, EXTENSIONS, FOLLOWS, KEEP_ALIVE, Messages, PATH,
@@ -43,11 +45,11 @@ use crate::wire::{
 pub(crate) struct NodeStreams {
     methods: Arc<Methods>,
     /// State shared with plain gRPC calls.
-    pub(crate) terms: Terms,
+    pub(crate) shared: ServerShared,
     named: NamedClients,
     /// Keeps the metrics source alive; the registry holds only a weak reference.
     #[cfg(feature = "metrics")]
-    measured: Option<Arc<Peers>>,
+    measured: Option<Arc<AddressQuotas>>,
     /// The clients that accept calls, if the server calls any.
     pub(crate) clients: Option<Clients>,
     /// Cancelling this token drains the streams: they finish their running handlers and reject other requests.
@@ -60,10 +62,10 @@ impl NodeStreams {
     pub(crate) fn add(
         &mut self,
         method: &'static MethodDescriptor,
-        answering: Arc<Answering>,
+        make_handler: Arc<MakeHandler>,
         timeout: Option<Duration>,
     ) {
-        Arc::make_mut(&mut self.methods).insert(method, answering, timeout);
+        Arc::make_mut(&mut self.methods).insert(method, make_handler, timeout);
     }
 
     /// Returns whether no method is registered.
@@ -73,122 +75,126 @@ impl NodeStreams {
 
     /// Gives the service its own client table, because one client may have streams to several servers that share a
     /// router.
-    pub(crate) fn of_one_server(self) -> Self {
+    pub(crate) fn for_one_server(self) -> Self {
         let mut server = Self {
             named: NamedClients::default(),
             open: Arc::default(),
             ..self
         };
-        Arc::make_mut(&mut server.methods).measure(&server.terms.meter);
+        Arc::make_mut(&mut server.methods).measure(&server.shared.meter);
         #[cfg(feature = "metrics")]
-        server.terms.meter.watch(&server.open);
+        server.shared.meter.watch(&server.open);
         server
     }
 
     /// Enables metrics for calls, streams and unread replies.
     #[cfg(feature = "metrics")]
     pub(crate) fn measure(&mut self, metrics: &Metrics) {
-        self.terms.meter = ServerMeter::new(metrics);
-        let peers = Arc::new(self.terms.peers.clone());
-        self.terms.meter.watch(&peers);
-        self.measured = Some(peers);
+        self.shared.meter = ServerMeter::new(metrics);
+        let quotas = Arc::new(self.shared.quotas.clone());
+        self.shared.meter.watch(&quotas);
+        self.measured = Some(quotas);
     }
 
     /// Admits a stream and spawns its session.
-    fn start_session(&self, request: http::Request<Body>) -> Result<(Opening, Outgoing), Status> {
+    fn start_session(
+        &self,
+        request: http::Request<Body>,
+    ) -> Result<(StreamHeaders, Outgoing), Status> {
         let (mut head, body) = request.into_parts();
-        let Terms {
+        let ServerShared {
             limits, members, ..
-        } = &self.terms;
+        } = &self.shared;
         let identity = members.identify(&head.headers, &mut head.extensions)?;
         let mut headers = MetadataMap::from_headers(head.headers);
-        let opening = Opening::take(&mut headers)?;
+        let requested = StreamHeaders::take(&mut headers)?;
         // `ended` is cancelled when HTTP/2 drops the stream. `gone` can be cancelled earlier, to abort only the
         // session.
         let ended = CancellationToken::new();
         // Register before `admit` counts the streams, so that a client at its limit still aborts its older stream.
         let gone = ended.child_token();
-        let membership = opening
+        let ordering = requested
             .name
-            .map(|name| self.named.enter(name, &gone, opening.follows));
-        let membership = membership.transpose()?;
-        let process = opening.name.map(|name| name.client.0);
+            .map(|name| self.named.register(name, &gone, requested.follows));
+        let ordering = ordering.transpose()?;
+        let process = requested.name.map(|name| name.client.0);
         let address = address(&head.extensions);
         let claimant = Process {
             name: process,
             address,
         };
-        let claim = members.claim(identity, claimant, &gone)?;
-        let visit = self.terms.peers.admit(address, process, limits)?;
-        let clients = self.clients.as_ref().filter(|_| opening.accepts_calls);
+        let registration = members.claim(identity, claimant, &gone)?;
+        let quota = self.shared.quotas.admit(address, process, limits)?;
+        let clients = self.clients.as_ref().filter(|_| requested.accepts_calls);
         let client = clients.and_then(|clients| {
             let (requests, reverse) = ReverseBody::new();
-            let carrier = Carrier::new(requests, opening.extended, gone.clone());
+            let carrier = Carrier::new(requests, requested.extended, gone.clone());
             Some((clients.admit(process, address, carrier)?, reverse))
         });
         let (client, reverse) = client.unzip();
         if let Some(client) = &client {
-            head.extensions.insert(Caller(client.node.clone()));
+            head.extensions.insert(CallbackNode(client.node.clone()));
         }
-        let retired = head.extensions.remove().unwrap_or_default();
+        let drain_expired = head.extensions.remove().unwrap_or_default();
         let (peer, ()) = Peer::of(Request::from_parts(headers, head.extensions, ()));
-        let requests = Messages::new(body, self.terms.max_message_size.most_on_stream());
+        let requests = Messages::new(body, self.shared.max_message_size.most_on_stream());
         let capacity = Capacity {
             messages: limits.replies,
             bytes: limits.reply_bytes,
         };
-        let queue = Arc::new(Queue::of_replies(capacity, Arc::clone(&visit.unread)));
+        let queue = Arc::new(Queue::of_replies(capacity, Arc::clone(&quota.unread)));
         let error = Arc::default();
         let replies = QueueBody::new(Arc::clone(&queue), queue.stream());
         let replies = CarryingBody::new(replies, reverse);
         let session = Session {
             methods: Arc::clone(&self.methods),
-            terms: self.terms.clone(),
+            shared: self.shared.clone(),
             peer: Arc::new(peer),
-            extended: opening.extended,
-            accepts_calls: opening.accepts_calls || claim.as_ref().is_some_and(Claim::is_member),
-            membership,
-            claim,
+            extended: requested.extended,
+            accepts_calls: requested.accepts_calls
+                || registration.as_ref().is_some_and(Registration::is_member),
+            ordering,
+            registration,
             client,
             queue: Arc::clone(&queue),
             error: Arc::clone(&error),
             gone,
             stop: self.stop.clone(),
-            retired,
+            drain_expired,
         };
-        self.terms
+        self.shared
             .handlers
-            .spawn(session.run(requests, Counted::new(&visit.backlog, 0)));
+            .spawn(session.run(requests, Reservation::new(&quota.backlog, 0)));
         let outgoing = Outgoing {
             messages: replies,
             queue,
             error,
             ended,
-            visit,
+            quota,
             _open: self.open.token(),
         };
-        Ok((opening, outgoing))
+        Ok((requested, outgoing))
     }
 
     /// Opens a stream over HTTP/2.
     fn open(&self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
-        let (opening, outgoing) = self.start_session(request)?;
-        let keep_alive = opening.keep_alive.map(KeepAlive::new).transpose()?;
-        let promise = keep_alive.as_ref().map(KeepAlive::header);
-        let budget = Arc::clone(&outgoing.visit.unread);
+        let (requested, outgoing) = self.start_session(request)?;
+        let keep_alive = requested.keep_alive.map(KeepAlive::new).transpose()?;
+        let keep_alive_header = keep_alive.as_ref().map(KeepAlive::header);
+        let budget = Arc::clone(&outgoing.quota.unread);
         let source = StreamResponse::new(outgoing, keep_alive);
-        let body = ChunkedBody::new(source, &budget, self.terms.limits.stall_timeout);
+        let body = ChunkedBody::new(source, &budget, self.shared.limits.stall_timeout);
         let mut response = http::Response::new(Body::new(body));
         let headers = response.headers_mut();
         let grpc = HeaderValue::from_static("application/grpc");
         headers.insert(http::header::CONTENT_TYPE, grpc);
-        if opening.extended {
+        if requested.extended {
             headers.insert(EXTENSIONS, HeaderValue::from_static("1"));
         }
         headers.insert(FOLLOWS, HeaderValue::from_static("1"));
         headers.insert(ACCEPTED, HeaderValue::from_static("1"));
-        if let Some(promise) = promise {
-            headers.insert(KEEP_ALIVE, promise);
+        if let Some(keep_alive_header) = keep_alive_header {
+            headers.insert(KEEP_ALIVE, keep_alive_header);
         }
         Ok(response)
     }
@@ -208,7 +214,7 @@ impl ReverseServer for NodeStreams {
             request.headers_mut().insert(EXTENSIONS, extended);
         }
         let drain = CancellationToken::new();
-        request.extensions_mut().insert(Retired(drain.clone()));
+        request.extensions_mut().insert(DrainExpired(drain.clone()));
         let (_, outgoing) = self.start_session(request)?;
         Ok(ReverseSession {
             ended: outgoing.ended.clone(),
@@ -238,7 +244,7 @@ impl tower::Service<http::Request<Body>> for NodeStreams {
     }
 
     fn call(&mut self, mut request: http::Request<Body>) -> Self::Future {
-        let refused: Option<RefusedStreams> = request.extensions_mut().remove();
+        let refused: Option<RejectDelay> = request.extensions_mut().remove();
         let opened = match request.uri().path() {
             PATH => self.open(request),
             path => Err(Status::unimplemented(format!(
@@ -248,14 +254,14 @@ impl tower::Service<http::Request<Body>> for NodeStreams {
         let refused = refused.filter(|_| opened.is_err());
         let mut response = opened.unwrap_or_else(Status::into_http);
         // A refusal identifies the server too, so that a client with a stale address drops the connection.
-        self.terms.members.introduce(response.headers_mut());
-        self.terms.instance.add_to(response.headers_mut());
+        self.shared.members.add_identity(response.headers_mut());
+        self.shared.instance.add_to(response.headers_mut());
         let stop = self.stop.clone();
         async move {
-            if let Some(told) = refused.map(|refused| refused.note())
-                && told > Instant::now()
+            if let Some(send_at) = refused.map(|refused| refused.record())
+                && send_at > Instant::now()
             {
-                let _ = timeout_at(told, stop.cancelled()).await;
+                let _ = timeout_at(send_at, stop.cancelled()).await;
             }
             Ok(response)
         }
@@ -265,11 +271,11 @@ impl tower::Service<http::Request<Body>> for NodeStreams {
 
 debug_fields!(NodeStreams, |it| {
     methods: it.methods.len(),
-    limits: it.terms.limits,
+    limits: it.shared.limits,
 });
 
 /// The parsed request headers of a node stream.
-struct Opening {
+struct StreamHeaders {
     /// Whether the client accepts calls from the server.
     accepts_calls: bool,
     /// Whether the client supports the protocol extensions.
@@ -282,7 +288,7 @@ struct Opening {
     keep_alive: Option<Duration>,
 }
 
-impl Opening {
+impl StreamHeaders {
     /// Parses the headers, and removes the client's secret name so that a handler cannot leak it by forwarding
     /// metadata.
     fn take(headers: &mut MetadataMap) -> Result<Self, Status> {
@@ -361,7 +367,7 @@ impl Source for TaskTracker {
 
 /// Reports the total size of unread replies.
 #[cfg(feature = "metrics")]
-impl Source for Peers {
+impl Source for AddressQuotas {
     fn sample(&self, samples: &mut Samples) {
         samples.gauge(&SERVER_UNREAD, Vec::new(), self.unread());
     }

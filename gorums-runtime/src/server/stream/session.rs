@@ -11,15 +11,15 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 
-use super::backlog::{Backlog, Request, Waiting};
-use super::dispatch::{Call, Callable, Methods};
-use super::ordering::StreamPlace;
-use super::scheduler::Work;
+use super::backlog::{Backlog, QueuedRequest, Request};
+use super::dispatch::{Call, MethodEntry, Methods};
+use super::ordering::StreamEntry;
+use super::scheduler::Scheduler;
 use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor};
-use crate::server::handler::{Context, Framing, Terms, failure, reply};
-use crate::server::limits::Counted;
-use crate::server::peer::{Claim, ConnectedClient, Peer, Retired};
-use crate::server::request::panicked_at_once;
+use crate::server::handler::{Context, ReplyEncoder, ServerShared, failure, reply};
+use crate::server::limits::Reservation;
+use crate::server::peer::{ConnectedClient, DrainExpired, Peer, Registration};
+use crate::server::request::panicked_before_handler;
 use crate::util::{Panicked, Seldom};
 use crate::wire::{
     CANCEL, CallNumber, FLUSH, FLUSH_NAME, FOLLOWS, FROM_SERVER, HELD_TURN, Head, Messages,
@@ -27,23 +27,23 @@ use crate::wire::{
 };
 
 /// Max steps before the session yields to other tasks. Most requests take two.
-const STEPS: u32 = 256;
+const MAX_STEPS: u32 = 256;
 
 /// The task that handles one node stream's requests in arrival order. The next handler starts when the previous one has
 /// returned or called `release`.
 pub(super) struct Session {
     pub(super) methods: Arc<Methods>,
-    pub(super) terms: Terms,
+    pub(super) shared: ServerShared,
     pub(super) peer: Arc<Peer>,
     pub(super) extended: bool,
     /// Whether the client accepts calls from the server.
     pub(super) accepts_calls: bool,
     /// The stream's entry among its client's streams, if the client is named.
-    pub(super) membership: Option<Arc<StreamPlace>>,
+    pub(super) ordering: Option<Arc<StreamEntry>>,
     /// The node for reverse calls, if both ends have enabled them.
     pub(super) client: Option<ConnectedClient>,
     /// The stream's entry in the id registry, if the client claims a node id.
-    pub(super) claim: Option<Claim>,
+    pub(super) registration: Option<Registration>,
     pub(super) queue: Arc<Queue>,
     /// The error for the trailers. The first one wins.
     pub(super) error: Arc<OnceLock<Status>>,
@@ -52,7 +52,7 @@ pub(super) struct Session {
     /// Cancelled when the server shuts down.
     pub(super) stop: CancellationToken,
     /// Cancelled when the connection has had a GOAWAY and the grace period is over.
-    pub(super) retired: Retired,
+    pub(super) drain_expired: DrainExpired,
 }
 
 /// The reason why the session's poll loop returned.
@@ -64,24 +64,26 @@ enum Pause {
     /// The server shuts down.
     Stopped,
     /// The client has stayed on a connection for the whole grace period after its GOAWAY.
-    Retired,
+    DrainExpired,
     /// The client has disconnected or opened a newer stream.
     Gone,
 }
 
 impl Session {
     /// Handles requests until the stream ends. The backlog is charged to `reservation`.
-    pub(super) async fn run(self, mut requests: Messages, counted: Counted) {
-        let mut work = Work::new(self.terms.limits, counted);
+    pub(super) async fn run(self, mut requests: Messages, reservation: Reservation) {
+        let mut scheduler = Scheduler::new(self.shared.limits, reservation);
         // If something panics, the client still learns that its stream has ended.
-        let outcome = AssertUnwindSafe(self.serve(&mut requests, &mut work)).catch_unwind();
+        let outcome = AssertUnwindSafe(self.serve(&mut requests, &mut scheduler)).catch_unwind();
         let outcome = outcome.await.unwrap_or_else(|payload| {
             let Panicked(message) = Panicked::with(&*payload);
             Err(Status::internal(format!("the stream panicked: {message}")))
         });
-        self.terms.meter.note_waiting(&mut work.noted, 0);
+        self.shared
+            .meter
+            .note_waiting(&mut scheduler.reported_backlog, 0);
         // Running handlers can no longer reply.
-        work.cancel_all();
+        scheduler.cancel_all();
         if let Err(status) = outcome {
             let is_unread = matches!(status.code(), Code::ResourceExhausted | Code::Aborted);
             let _ = self.error.set(status.clone());
@@ -93,13 +95,17 @@ impl Session {
         self.queue.close();
         drop((self, requests));
         // The task lasts as long as its handlers, because shutdown waits for it.
-        work.join().await;
+        scheduler.join().await;
     }
 
     /// Reads requests and runs their handlers. Returns the stream's final status.
-    async fn serve(&self, requests: &mut Messages, work: &mut Work) -> Result<(), Status> {
-        if let Some(membership) = &self.membership {
-            work.wait_for_turn(Arc::clone(membership).turn().boxed());
+    async fn serve(
+        &self,
+        requests: &mut Messages,
+        scheduler: &mut Scheduler,
+    ) -> Result<(), Status> {
+        if let Some(ordering) = &self.ordering {
+            scheduler.wait_for_ordering(Arc::clone(ordering).acquire().boxed());
         }
         let mut end = pin!(Seldom::new(self.next_end(true, true)));
         let mut has_yielded = true;
@@ -111,16 +117,16 @@ impl Session {
                 {
                     return Poll::Ready(Ok(end));
                 }
-                work.watch.start();
-                let polled = self.poll(requests, work, cx);
-                work.watch.stop();
-                self.terms
+                scheduler.slow_polls.start();
+                let polled = self.poll(requests, scheduler, cx);
+                scheduler.slow_polls.stop();
+                self.shared
                     .meter
-                    .note_waiting(&mut work.noted, work.backlog.len());
+                    .note_waiting(&mut scheduler.reported_backlog, scheduler.backlog.len());
                 match polled {
                     Poll::Pending => {
-                        if let Some((number, method, limit)) = work.watch_turn(cx) {
-                            self.tell_who_has_the_turn(number, method, limit);
+                        if let Some((number, method, limit)) = scheduler.check_blocking(cx) {
+                            self.notify_blocked(number, method, limit);
                         }
                         end.as_mut().poll(cx).map(Ok)
                     }
@@ -130,21 +136,21 @@ impl Session {
             match pause.await? {
                 // OK tells the client that every request was handled or answered, so it must not be sent while
                 // further requests may be on their way.
-                Pause::Done if work.closed || work.is_last => return Ok(()),
+                Pause::Done if scheduler.closed || scheduler.is_last => return Ok(()),
                 Pause::Done => return Err(self.rejection()),
                 Pause::Yield => {
                     tokio::task::yield_now().await;
                     has_yielded = true;
                 }
                 Pause::Stopped => {
-                    work.is_rejecting = true;
+                    scheduler.is_rejecting = true;
                     end.set(Seldom::new(self.next_end(false, false)));
-                    self.refuse(std::mem::take(&mut work.backlog))?;
+                    self.refuse(std::mem::take(&mut scheduler.backlog))?;
                 }
-                Pause::Retired => {
+                Pause::DrainExpired => {
                     // A client that has moved to a newer stream ends this one itself. Its last requests may still be
                     // held back by flow control.
-                    work.is_rejecting = !work.is_last && !self.is_superseded();
+                    scheduler.is_rejecting = !scheduler.is_last && !self.is_superseded();
                     end.set(Seldom::new(self.next_end(true, false)));
                 }
                 Pause::Gone => return Err(self.gone()),
@@ -153,7 +159,7 @@ impl Session {
     }
 
     /// Notifies the client that its call `number`, or the handler `limit`, is blocking its other calls.
-    fn tell_who_has_the_turn(&self, number: u64, method: &MethodDescriptor, limit: Option<usize>) {
+    fn notify_blocked(&self, number: u64, method: &MethodDescriptor, limit: Option<usize>) {
         if !self.extended {
             return;
         }
@@ -175,20 +181,18 @@ impl Session {
     }
 
     /// Waits for a disconnect, shutdown or GOAWAY timeout. The flags exclude events that have already happened.
-    async fn next_end(&self, may_stop: bool, may_retire: bool) -> Pause {
+    async fn next_end(&self, may_stop: bool, may_expire: bool) -> Pause {
         tokio::select! {
             biased;
             () = self.gone.cancelled() => Pause::Gone,
             () = self.stop.cancelled(), if may_stop => Pause::Stopped,
-            () = self.retired.0.cancelled(), if may_retire => Pause::Retired,
+            () = self.drain_expired.0.cancelled(), if may_expire => Pause::DrainExpired,
         }
     }
 
     /// Returns whether the client has opened a newer stream.
     fn is_superseded(&self) -> bool {
-        self.membership
-            .as_ref()
-            .is_some_and(|it| it.is_superseded())
+        self.ordering.as_ref().is_some_and(|it| it.is_superseded())
     }
 
     /// Returns the status of requests that a draining stream rejects.
@@ -205,7 +209,7 @@ impl Session {
         if self.is_superseded() {
             return Status::aborted("a newer stream of the same client has replaced this stream");
         }
-        let ended = self.claim.as_ref().and_then(Claim::end);
+        let ended = self.registration.as_ref().and_then(Registration::end);
         ended.unwrap_or_else(|| Status::cancelled("the client has disconnected"))
     }
 
@@ -213,14 +217,14 @@ impl Session {
     fn poll(
         &self,
         requests: &mut Messages,
-        work: &mut Work,
+        scheduler: &mut Scheduler,
         cx: &mut task::Context<'_>,
     ) -> Poll<Result<Pause, Status>> {
         loop {
-            if let Poll::Ready(pause) = self.step(requests, work, cx) {
+            if let Poll::Ready(pause) = self.step(requests, scheduler, cx) {
                 return Poll::Ready(pause);
             }
-            ready!(work.poll_released(cx))?;
+            ready!(scheduler.poll_released(cx))?;
         }
     }
 
@@ -228,39 +232,39 @@ impl Session {
     fn step(
         &self,
         requests: &mut Messages,
-        work: &mut Work,
+        scheduler: &mut Scheduler,
         cx: &mut task::Context<'_>,
     ) -> Poll<Result<Pause, Status>> {
-        work.burst.end();
-        work.refresh(cx);
-        for _ in 0..STEPS {
-            if let Poll::Ready(outcome) = work.poll_handlers(&self.queue, cx) {
+        scheduler.burst.end();
+        scheduler.refresh(cx);
+        for _ in 0..MAX_STEPS {
+            if let Poll::Ready(outcome) = scheduler.poll_handlers(&self.queue, cx) {
                 outcome?;
             } else if self.queue.poll_room(cx).is_pending() {
                 // Backpressure: a client that does not read its replies cannot start more handlers.
-                return if work.is_done() {
+                return if scheduler.is_done() {
                     Poll::Ready(Ok(Pause::Done))
                 } else {
                     Poll::Pending
                 };
-            } else if work.has_turn()
-                && let Some(waiting) = work.backlog.pop()
+            } else if scheduler.can_start()
+                && let Some(queued) = scheduler.backlog.pop()
             {
-                let payload = Payload::whole(&waiting.payload);
-                let meter = &self.methods.at(waiting.request.method).meter;
-                meter.waited(&waiting.timer);
-                self.begin(waiting.request, payload, work)?;
-            } else if work.is_done() {
+                let payload = Payload::whole(&queued.payload);
+                let meter = &self.methods.at(queued.request.method).meter;
+                meter.waited(&queued.timer);
+                self.start(queued.request, payload, scheduler)?;
+            } else if scheduler.is_done() {
                 return Poll::Ready(Ok(Pause::Done));
-            } else if work.closed || !work.backlog.make_room() {
-                work.pass_turn();
+            } else if scheduler.closed || !scheduler.backlog.ensure_capacity() {
+                scheduler.release_ordering();
                 return Poll::Pending;
-            } else if let (came, Some(received)) = (requests.came(), requests.next()?) {
-                self.sort(received, came, work)?;
+            } else if let (received_at, Some(received)) = (requests.came(), requests.next()?) {
+                self.dispatch(received, received_at, scheduler)?;
             } else {
-                work.pass_turn();
-                work.closed = !ready!(requests.poll_more(cx))?;
-                work.burst.end();
+                scheduler.release_ordering();
+                scheduler.closed = !ready!(requests.poll_more(cx))?;
+                scheduler.burst.end();
             }
         }
         Poll::Ready(Ok(Pause::Yield))
@@ -269,7 +273,7 @@ impl Session {
     /// Rejects the queued requests at shutdown.
     fn refuse(&self, mut backlog: Backlog) -> Result<(), Status> {
         let status = self.rejection();
-        while let Some(Waiting {
+        while let Some(QueuedRequest {
             request, payload, ..
         }) = backlog.pop()
         {
@@ -283,10 +287,15 @@ impl Session {
     }
 
     /// Dispatches one message from the client.
-    fn sort(&self, received: Received<'_>, came: Instant, work: &mut Work) -> Result<(), Status> {
+    fn dispatch(
+        &self,
+        received: Received<'_>,
+        received_at: Instant,
+        scheduler: &mut Scheduler,
+    ) -> Result<(), Status> {
         match received {
-            Received::Message(message) if self.is_note(&message, CANCEL) => {
-                work.cancel(message.number())
+            Received::Message(message) if self.is_control(&message, CANCEL) => {
+                scheduler.cancel(message.number())
             }
             Received::Message(message) if self.is_reply(&message) => {
                 // Without a client node, the server has made no calls, so the reply is ignored.
@@ -295,16 +304,18 @@ impl Session {
                 }
             }
             // The client sends its further requests on its next stream.
-            Received::Message(message) if self.is_note(&message, FOLLOWS) => work.is_last = true,
-            Received::Message(message) => self.take(message, came, work)?,
+            Received::Message(message) if self.is_control(&message, FOLLOWS) => {
+                scheduler.is_last = true
+            }
+            Received::Message(message) => self.accept(message, received_at, scheduler)?,
             Received::TooLarge(reply, bytes) if self.is_reply(&reply) => {
                 if let Some(client) = &self.client {
-                    let status = self.terms.max_message_size.exceeded("reply", bytes);
+                    let status = self.shared.max_message_size.exceeded("reply", bytes);
                     client.deliver(reply.failed(&status));
                 }
             }
             Received::TooLarge(request, bytes) => {
-                let status = self.terms.max_message_size.exceeded("request", bytes);
+                let status = self.shared.max_message_size.exceeded("request", bytes);
                 let method = MethodName::Received(request.method());
                 self.fail(request.number(), method, &status)?;
             }
@@ -317,7 +328,7 @@ impl Session {
     }
 
     /// Returns whether `message` is the control message `key`.
-    fn is_note(&self, message: &StreamMessage<'_>, key: &str) -> bool {
+    fn is_control(&self, message: &StreamMessage<'_>, key: &str) -> bool {
         self.extended && message.method().is_empty() && message.has(key)
     }
 
@@ -327,14 +338,14 @@ impl Session {
     }
 
     /// Starts a request's handler, or adds the request to the backlog.
-    fn take(
+    fn accept(
         &self,
         message: StreamMessage<'_>,
-        came: Instant,
-        work: &mut Work,
+        received_at: Instant,
+        scheduler: &mut Scheduler,
     ) -> Result<(), Status> {
         let name = message.method();
-        if work.is_rejecting {
+        if scheduler.is_rejecting {
             return self.fail(
                 message.number(),
                 MethodName::Received(name),
@@ -345,8 +356,8 @@ impl Session {
             return self.fail(message.number(), MethodName::Received(name), &excess);
         }
         // Most requests call the same method as the one before.
-        let method = self.methods.index(name, work.last_method);
-        work.last_method = method;
+        let method = self.methods.index(name, scheduler.last_method);
+        scheduler.last_method = method;
         let payload = match method {
             // The handler for unknown methods needs only the name.
             Methods::UNKNOWN => Payload::copied(name),
@@ -359,29 +370,36 @@ impl Session {
             method,
             is_nested: serves_calls && CallNumber::is_nested(message.number()),
             entries: message.entries().to_entries(),
-            deadline: Deadline::received(came, message.entries().value_of(GRPC_TIMEOUT)),
+            deadline: Deadline::received(received_at, message.entries().value_of(GRPC_TIMEOUT)),
         };
-        if work.has_turn() && work.backlog.is_empty() {
-            return self.begin(request, payload, work);
+        if scheduler.can_start() && scheduler.backlog.is_empty() {
+            return self.start(request, payload, scheduler);
         }
         let timer = self.methods.at(method).meter.wait();
-        work.backlog.push(Waiting::new(request, payload, timer));
+        scheduler
+            .backlog
+            .push(QueuedRequest::new(request, payload, timer));
         Ok(())
     }
 
     /// Starts a request's handler in the free dispatch slot.
-    fn begin(&self, request: Request, payload: Payload<'_>, work: &mut Work) -> Result<(), Status> {
-        let Callable {
+    fn start(
+        &self,
+        request: Request,
+        payload: Payload<'_>,
+        scheduler: &mut Scheduler,
+    ) -> Result<(), Status> {
+        let MethodEntry {
             method,
-            answering,
+            make_handler,
             timeout,
             meter,
             ..
         } = self.methods.at(request.method);
-        let framing = Framing {
+        let encoder = ReplyEncoder {
             number: request.number,
             method,
-            max_message_size: self.terms.max_message_size,
+            max_message_size: self.shared.max_message_size,
             extended: self.extended,
         };
         let size = payload.bytes().len();
@@ -394,15 +412,15 @@ impl Session {
                 };
                 return reply(&self.queue, &head.alone()?);
             }
-            self.terms.meter.refuse_unknown();
-        } else if let Err(status) = self.terms.max_message_size.check("request", size) {
+            self.shared.meter.refuse_unknown();
+        } else if let Err(status) = self.shared.max_message_size.check("request", size) {
             meter.refuse(&status);
-            return framing.refuse(&status, &self.queue);
+            return encoder.refuse(&status, &self.queue);
         }
         let (entries, deadline) = (request.entries, request.deadline);
         let deadline = timeout.map_or(deadline, |timeout| deadline.within(timeout));
-        let spare = work.spare_context.take();
-        let burst = &mut work.burst;
+        let spare = scheduler.spare_context.take();
+        let burst = &mut scheduler.burst;
         let peer = &self.peer;
         let context = Context::on_stream(method, peer, entries, deadline, spare, meter, burst);
         if method.is_concurrent() {
@@ -411,13 +429,13 @@ impl Session {
         let call = Call {
             context,
             request: payload,
-            framing,
+            encoder,
             timeout: *timeout,
-            interceptors: self.terms.interceptors.as_ref(),
+            interceptors: self.shared.interceptors.as_ref(),
             queue: &self.queue,
         };
-        let begun = work.begin(request.method, || answering(), call);
-        begun.or_else(|it| framing.refuse(&panicked_at_once(method, &it), &self.queue))
+        let started = scheduler.start(request.method, || make_handler(), call);
+        started.or_else(|it| encoder.refuse(&panicked_before_handler(method, &it), &self.queue))
     }
 
     /// Answers a request with an error.
