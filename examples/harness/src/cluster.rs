@@ -6,10 +6,10 @@ use std::net::TcpListener as Listener;
 use futures::{StreamExt, TryStreamExt};
 use gorums_runtime::errors::SystemError;
 use gorums_runtime::{RunningSystem, Server, System};
+use gorums_store::Disk;
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 
-use crate::disk::Disk;
 use crate::member::builder;
 use crate::peer::Peer;
 
@@ -27,7 +27,7 @@ pub enum ClusterError {
     #[error("cannot listen on a free port of 127.0.0.1: {0}")]
     Listen(#[from] io::Error),
     /// A replica does not start.
-    #[error("a replica does not start: {0}")]
+    #[error("cannot start a replica: {0}")]
     Replica(String),
     /// A member cannot serve.
     #[error(transparent)]

@@ -4,8 +4,10 @@ use std::error::Error;
 use std::fs;
 use std::io;
 use std::path::Path;
+use std::process::Command;
 
 use flate2::read::GzDecoder;
+use gorums_faults::processes::Process;
 use tempfile::TempDir;
 
 use crate::peer;
@@ -14,6 +16,8 @@ use crate::run::run_in;
 
 /// How often a process is killed while it makes its file.
 const KILLS: u32 = 20;
+
+const LOST: &str = "3.redb is not the latest state of member 3";
 
 /// A program that keeps state, and commands of its client.
 #[derive(Clone, Copy, Debug)]
@@ -43,7 +47,119 @@ impl Keeper<'_> {
         members.kill(2)?;
         self.client(dir.path(), &members, self.write, "")?;
         fs::remove_file(dir.path().join("3.redb"))?;
-        says(&members.refusal(2)?, &["3.redb lacks what member 3 had"])
+        contains_all(&members.refusal(2)?, &[LOST])
+    }
+
+    /// Checks that three members resume from the format 2 files in `packed`, with their data and their records of each other.
+    ///
+    /// The directory also holds `read.script`, and in `read.expected` its output at the time the files were written.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the check fails.
+    pub fn opens_format_2(&self, packed: &Path) -> Outcome {
+        let dir = unpack(packed)?;
+        let file = |name: &str| dir.path().join(name);
+        let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
+        members.restart(0)?;
+        fs::rename(file("3.redb"), file("latest"))?;
+        contains_all(&members.refusal(2)?, &[LOST])?;
+        fs::rename(file("latest"), file("3.redb"))?;
+
+        members.restart_all()?;
+        let script = fs::read_to_string(packed.join("read.script"))?;
+        let expected = fs::read_to_string(packed.join("read.expected"))?;
+        self.client(dir.path(), &members, &script, &expected)?;
+        self.client(dir.path(), &members, self.write, "")
+    }
+
+    /// Checks that member 1, upgraded from the file in `packed`, accepts members that it has never met.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the check fails.
+    pub fn accepts_unknown_members(&self, packed: &Path) -> Outcome {
+        let dir = unpack(packed)?;
+        let mut members = Processes::on_sockets(self.binary, dir.path(), 5);
+        for at in [3, 0, 4] {
+            members.restart(at)?;
+        }
+        members.kill(3)?;
+        members.restart(3)?;
+
+        // Having met member 5, member 1 is a witness for it.
+        members.kill(3)?;
+        members.kill(4)?;
+        fs::remove_file(dir.path().join("5.redb"))?;
+        contains_all(&members.refusal(4)?, &["member 1 has seen a later state"])
+    }
+
+    /// Checks that `--new` admits an empty member, even to a witness that is down, and that a later loss is still detected.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the check fails.
+    pub fn accepts_a_member_declared_new(&self) -> Outcome {
+        let dir = tempfile::tempdir()?;
+        let file = dir.path().join("3.redb");
+        let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
+        members.restart_all()?;
+        members.kill(1)?;
+        members.kill(2)?;
+        fs::remove_file(&file)?;
+        Process::new(members.command(2, &["--new"])).start()?;
+
+        members.kill(0)?;
+        members.restart(1)?;
+        members.restart(2)?;
+        self.client(dir.path(), &members, self.write, "")?;
+        members.kill(2)?;
+        fs::remove_file(&file)?;
+        contains_all(&members.refusal(2)?, &[LOST, "--new"])
+    }
+
+    /// Checks that a rejected start leaves no record that would later reject the right file.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the check fails.
+    pub fn forgets_a_rejected_start(&self) -> Outcome {
+        let dir = tempfile::tempdir()?;
+        let file = |name: &str| dir.path().join(name);
+        let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
+        // Member 1 meets member 3, and member 2 does not.
+        members.restart(0)?;
+        members.restart(2)?;
+        members.kill(2)?;
+        members.restart(1)?;
+        fs::rename(file("3.redb"), file("latest"))?;
+        contains_all(&members.refusal(2)?, &[LOST])?;
+        fs::rename(file("latest"), file("3.redb"))?;
+        Ok(members.restart(2)?)
+    }
+
+    /// Checks that a member that cannot write its file reports the I/O error, and starts once the cause is gone.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the check fails.
+    pub fn reports_io_errors(&self, packed: &Path) -> Outcome {
+        let dir = unpack(packed)?;
+        let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
+        let output = Command::new("sh")
+            .args([
+                "-c",
+                r#"trap '' XFSZ; ulimit -f 0; exec "$0" "$@""#,
+                self.binary,
+            ])
+            .args(members.command(0, &[]).get_args())
+            .current_dir(dir.path())
+            .output()?;
+        contains_all(
+            &String::from_utf8(output.stderr)?,
+            &["cannot open", "File too large"],
+        )?;
+        Ok(members.restart(0)?)
     }
 
     /// A member serves though it was killed while it made its file.
@@ -62,7 +178,7 @@ impl Keeper<'_> {
                 std::hint::spin_loop();
             }
             if kill % 2 == 0 && !fs::read(dir.path().join(name))?.starts_with(b"redb") {
-                return Err("the file has its name before it is complete".into());
+                return Err("an incomplete file has the final name".into());
             }
             first.kill()?;
             first.wait()?;
@@ -89,16 +205,16 @@ impl Keeper<'_> {
         members.kill(2)?;
         fs::copy(file("3.redb"), file("latest"))?;
 
-        let lost = ["3.redb lacks what member 3 had", remedy];
+        let lost = [LOST, remedy];
         fs::remove_file(file("3.redb"))?;
-        says(&members.refusal(2)?, &lost)?;
+        contains_all(&members.refusal(2)?, &lost)?;
         fs::copy(file("old"), file("3.redb"))?;
         // However often it is tried.
         for _ in 0..3 {
-            says(&members.refusal(2)?, &lost)?;
+            contains_all(&members.refusal(2)?, &lost)?;
         }
         fs::write(file("3.redb"), &fs::read(file("latest"))?[1..])?;
-        says(&members.refusal(2)?, &["3.redb is damaged", "move it away"])?;
+        contains_all(&members.refusal(2)?, &["3.redb is damaged", "move it away"])?;
 
         self.client(dir.path(), &members, self.write, "")?;
         fs::copy(file("latest"), file("3.redb"))?;
@@ -122,11 +238,11 @@ impl Keeper<'_> {
         let peers = peer::argument(members.peers());
         let arguments = ["client", "--peers", &peers, "--timeout", "10000"];
         let output = run_in(dir, self.binary, &arguments, command)?;
-        says(std::str::from_utf8(&output.stdout)?, &[expected])?;
-        match output.status.success() {
-            true => Ok(()),
-            false => Err(String::from_utf8(output.stderr)?.into()),
+        contains_all(std::str::from_utf8(&output.stdout)?, &[expected])?;
+        if !output.status.success() {
+            return Err(String::from_utf8(output.stderr)?.into());
         }
+        Ok(())
     }
 }
 
@@ -145,7 +261,7 @@ pub fn unpack(packed: &Path) -> io::Result<TempDir> {
     Ok(dir)
 }
 
-fn says(text: &str, parts: &[&str]) -> Outcome {
+fn contains_all(text: &str, parts: &[&str]) -> Outcome {
     match parts.iter().find(|part| !text.contains(**part)) {
         Some(part) => Err(format!("{part:?} is not in {text:?}").into()),
         None => Ok(()),

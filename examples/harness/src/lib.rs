@@ -6,7 +6,6 @@
 //! | its tests, which use `gorums_faults` | `workload`, `processes`, `keeping`, `run` |
 
 pub mod cluster;
-pub mod disk;
 #[cfg(all(feature = "testing", unix))]
 pub mod keeping;
 pub mod member;
@@ -20,7 +19,16 @@ pub mod prompt;
 pub mod run;
 #[cfg(feature = "store")]
 pub mod serve;
-#[cfg(feature = "store")]
-pub mod store;
 #[cfg(feature = "testing")]
 pub mod workload;
+
+/// Re-exports of the disk interface in [`gorums_store`].
+pub mod disk {
+    pub use gorums_store::{Batch, Disk, DiskError, DiskFailed, Durable, Pair};
+}
+
+/// Re-exports of the file store in [`gorums_store`].
+#[cfg(feature = "store")]
+pub mod store {
+    pub use gorums_store::{Owner, Store, StoreError, Witness};
+}

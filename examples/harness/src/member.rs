@@ -6,7 +6,7 @@ use std::time::Duration;
 use gorums_runtime::{Backoff, ManagerBuilder, System, SystemBuilder};
 
 /// How often the members say something to each other.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Sets up the member `id` of a system. It notices within three seconds if one of the others hangs.
 pub fn builder<A: Into<String>>(
@@ -19,7 +19,9 @@ pub fn builder<A: Into<String>>(
 /// The manager notices within three seconds if a member hangs, and soon when it is back.
 pub fn attentive(manager: ManagerBuilder) -> ManagerBuilder {
     let backoff = Backoff::new(Duration::from_millis(50), Duration::from_millis(500));
-    manager.stream_keep_alive(SIGN_OF_LIFE).backoff(backoff)
+    manager
+        .stream_keep_alive(KEEPALIVE_INTERVAL)
+        .backoff(backoff)
 }
 
 /// Completes when the process is interrupted or terminated.

@@ -15,7 +15,7 @@ use gorums_runtime::{Backoff, Manager};
 use crate::peer::{self, Peer};
 
 /// How long the members may take to serve all clients when no process is stopped or down any more.
-const RECOVERY: Duration = Duration::from_secs(30);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Members of one system, each a process that runs `BINARY serve`. They are killed when this is dropped.
 #[derive(Debug)]
@@ -135,11 +135,14 @@ impl Processes {
         if serves {
             child.kill()?;
         }
-        let said = child.wait_with_output()?.stderr;
-        match serves {
-            true => Err(io::Error::other(format!("{:?} serves", self.peers[at]))),
-            false => String::from_utf8(said).map_err(io::Error::other),
+        let stderr = child.wait_with_output()?.stderr;
+        if serves {
+            return Err(io::Error::other(format!(
+                "{:?} started unexpectedly",
+                self.peers[at]
+            )));
         }
+        String::from_utf8(stderr).map_err(io::Error::other)
     }
 
     pub(crate) fn command(&self, at: usize, arguments: &[&str]) -> Command {
@@ -174,7 +177,7 @@ impl Processes {
         let manager = async |_| client(&peers).await;
         let faults = unrest(&mut self.processes, Duration::from_secs(seconds));
         let seed = fastrand::u64(..);
-        let history = clients.run(seed, manager, faults, RECOVERY).await?;
+        let history = clients.run(seed, manager, faults, RECOVERY_TIMEOUT).await?;
         let entries = history.entries();
         let returned = entries.iter().filter(|it| it.returned.is_some()).count();
         println!(

@@ -8,12 +8,12 @@ use clap::Subcommand;
 use gorums_runtime::errors::ManagerError;
 use gorums_runtime::server::Router;
 use gorums_runtime::{Manager, System};
+use gorums_store::{Disk, StoreError};
 use tokio::runtime::Runtime;
 
 use crate::cluster::{Cluster, ClusterError};
-use crate::disk::Disk;
 use crate::member::attentive;
-use crate::peer::{self, Peer};
+use crate::peer::{self, Peer, PeerList};
 use crate::prompt::PromptError;
 use crate::serve::{Origin, Protocol, Serve, ServeError};
 
@@ -37,17 +37,19 @@ pub struct Program {
 #[derive(Debug, Subcommand)]
 enum Mode {
     /// Run one replica until it is interrupted, with its state on disk
-    Serve(Serve),
+    Serve {
+        #[command(flatten)]
+        serve: Serve,
+
+        /// Start empty although other members remember this id; can lose data if a quorum ever included this member
+        #[arg(long)]
+        new: bool,
+    },
     /// Run a client of running replicas
     Client {
         /// The replicas' ids and addresses, separated by commas
-        #[arg(
-            long,
-            value_name = "ID=HOST:PORT,...",
-            value_delimiter = ',',
-            required = true
-        )]
-        peers: Vec<Peer>,
+        #[arg(long, value_name = "ID=HOST:PORT,...", required = true)]
+        peers: Vec<PeerList>,
     },
 }
 
@@ -84,6 +86,9 @@ impl Program {
             Ok(code) => code,
             Err(error) => {
                 eprintln!("{}: {error}", protocol.name);
+                if let ProgramError::Serve(ServeError::Store(StoreError::Lost { .. })) = error {
+                    eprintln!("If no quorum ever included this member, start it once with --new.");
+                }
                 ExitCode::FAILURE
             }
         }
@@ -97,9 +102,10 @@ impl Program {
     ) -> Result<ExitCode, ProgramError> {
         let runtime = Runtime::new().map_err(ProgramError::Runtime)?;
         let timeout = Duration::from_millis(self.timeout);
-        let connect = |peers: &[Peer]| {
+        let run_client = |peers: &[Peer]| {
             let manager = attentive(peer::manager(peers)).keep_connected();
-            runtime.block_on(manager.connect_lazy())
+            let manager = runtime.block_on(manager.connect_lazy())?;
+            Ok(client(&runtime, &manager, timeout)?)
         };
         match self.mode {
             None => {
@@ -108,14 +114,16 @@ impl Program {
                     Ok::<Router, E>(services.into())
                 };
                 let cluster = runtime.block_on(Cluster::start(self.replicas, founder))?;
-                let manager = connect(cluster.peers())?;
-                Ok(client(&runtime, &manager, timeout)?)
+                run_client(cluster.peers())
             }
-            Some(Mode::Serve(serve)) => {
-                runtime.block_on(serve.run(protocol, replica))?;
+            Some(Mode::Serve { serve, new }) => {
+                runtime.block_on(serve.run_member(protocol, new, replica))?;
                 Ok(ExitCode::SUCCESS)
             }
-            Some(Mode::Client { peers }) => Ok(client(&runtime, &connect(&peers)?, timeout)?),
+            Some(Mode::Client { peers }) => {
+                let peers: Vec<Peer> = peers.into_iter().flatten().collect();
+                run_client(&peers)
+            }
         }
     }
 }

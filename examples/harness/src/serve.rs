@@ -3,34 +3,79 @@
 use std::io;
 use std::path::PathBuf;
 
+use clap::{ArgMatches, Command, FromArgMatches};
 use gorums_runtime::System;
 use gorums_runtime::errors::SystemError;
 use gorums_runtime::server::Router;
+use gorums_store::{Disk, Owner, Store, StoreError};
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::prelude::*;
 
-use crate::disk::Disk;
 use crate::member::{builder, told_to_end};
-use crate::peer::{self, Peer};
-use crate::store::{Owner, Store, StoreError};
+use crate::peer::{self, Peer, PeerList};
 
 /// The command line of a member.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug)]
 pub struct Serve {
-    /// This member's id, from 1 on
-    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u32).range(1..))]
+    /// This member's id.
     pub id: u32,
-
-    /// The ids and addresses of all members, this one included, separated by commas; they may start in any order
-    #[arg(
-        long,
-        value_name = "ID=HOST:PORT,...",
-        value_delimiter = ',',
-        required = true
-    )]
+    /// All members, including this one.
     pub peers: Vec<Peer>,
-
-    /// The directory for this member's state, which is created if it does not exist
-    #[arg(long, value_name = "DIR")]
+    /// The directory of this member's file.
     pub dir: PathBuf,
+}
+
+// `Serve` delegates to this type because clap's derive cannot parse one argument into any number of peers.
+#[derive(clap::Args)]
+struct ServeArgs {
+    /// This member's id, at least 1
+    #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u32).range(1..))]
+    id: u32,
+
+    /// Comma-separated ids and addresses of all members, including this one; members may start in any order
+    #[arg(long, value_name = "ID=HOST:PORT,...", required = true)]
+    peers: Vec<PeerList>,
+
+    /// Directory for this member's state; created if it does not exist
+    #[arg(long, value_name = "DIR")]
+    dir: PathBuf,
+}
+
+impl clap::Args for Serve {
+    fn group_id() -> Option<clap::Id> {
+        ServeArgs::group_id()
+    }
+
+    fn augment_args(command: Command) -> Command {
+        ServeArgs::augment_args(command)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        ServeArgs::augment_args_for_update(command)
+    }
+}
+
+impl FromArgMatches for Serve {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        ServeArgs::from_arg_matches(matches).map(ServeArgs::flatten)
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        let Self { id, peers, dir } = self.clone();
+        let peers = vec![PeerList(peers)];
+        let mut args = ServeArgs { id, peers, dir };
+        args.update_from_arg_matches(matches)?;
+        *self = args.flatten();
+        Ok(())
+    }
+}
+
+impl ServeArgs {
+    fn flatten(self) -> Serve {
+        let Self { id, peers, dir } = self;
+        let peers = peers.into_iter().flatten().collect();
+        Serve { id, peers, dir }
+    }
 }
 
 /// What kind of system the members make.
@@ -69,7 +114,7 @@ pub enum ServeError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The state on disk does not make sense.
-    #[error("cannot use the state in {}: {reason}; give each program a directory of its own", path.display())]
+    #[error("cannot load the state in {}: {reason}; check that no other program uses this directory", path.display())]
     State {
         /// The file.
         path: PathBuf,
@@ -80,7 +125,7 @@ pub enum ServeError {
     #[error(transparent)]
     System(#[from] SystemError),
     /// The process cannot be told to end.
-    #[error("cannot wait for signals: {0}")]
+    #[error("cannot install signal handlers: {0}")]
     Signals(io::Error),
 }
 
@@ -96,7 +141,18 @@ impl Serve {
         protocol: Protocol,
         replica: impl FnOnce(&System, Disk, Origin) -> Result<S, E>,
     ) -> Result<(), ServeError> {
+        self.run_member(protocol, false, replica).await
+    }
+
+    /// Like [`run`](Self::run), but first [declares the member new](Store::declare_new) if `is_new` is set.
+    pub(crate) async fn run_member<S: Into<Router>, E: std::fmt::Display>(
+        self,
+        protocol: Protocol,
+        is_new: bool,
+        replica: impl FnOnce(&System, Disk, Origin) -> Result<S, E>,
+    ) -> Result<(), ServeError> {
         let Self { id, peers, dir } = self;
+        log_store_warnings();
         let stop = told_to_end().map_err(ServeError::Signals)?;
         std::fs::create_dir_all(&dir).map_err(|source| ServeError::Directory {
             path: dir.clone(),
@@ -113,10 +169,14 @@ impl Serve {
             replacement: protocol.replacement,
         };
         let store = Store::open(&path, owner)?;
+        if is_new {
+            store.declare_new()?;
+        }
         let founders = store.founders();
-        let (members, origin) = match founders.is_empty() {
-            true => (peers, Origin::Joiner),
-            false => (at_addresses_of(founders, &peers), Origin::Founder),
+        let (members, origin) = if founders.is_empty() {
+            (peers, Origin::Joiner)
+        } else {
+            (with_current_addresses(founders, &peers), Origin::Founder)
         };
         let members = members.into_iter().map(|peer| (peer.id, peer.address));
         let system = match store.cluster() {
@@ -130,7 +190,7 @@ impl Serve {
             path,
             reason: reason.to_string(),
         })?;
-        store.begin(system.configuration().node_ids())?;
+        store.start()?;
         let running = system.serve(services.into().add_replica(store.service()))?;
         store.meet(&system).await?;
         println!("member {id} is serving on {}", bound.unwrap_or(given));
@@ -142,11 +202,11 @@ impl Serve {
 }
 
 /// The founders of a system, at the addresses that they have now.
-fn at_addresses_of(mut founders: Vec<Peer>, given: &[Peer]) -> Vec<Peer> {
+fn with_current_addresses(mut founders: Vec<Peer>, given: &[Peer]) -> Vec<Peer> {
     let ids = peer::ids(&founders);
     if ids != peer::ids(given) {
         eprintln!(
-            "the system began with the members {ids}, which stay: --peers gives their addresses only"
+            "keeping the initial members {ids}: after the first start, --peers only updates their addresses"
         );
     }
     for founder in &mut founders {
@@ -155,4 +215,14 @@ fn at_addresses_of(mut founders: Vec<Peer>, given: &[Peer]) -> Vec<Peer> {
         }
     }
     founders
+}
+
+/// Prints the store's warnings to standard error, unless the program has its own subscriber.
+fn log_store_warnings() {
+    let filter = Targets::new().with_target("gorums_store", LevelFilter::WARN);
+    let output = tracing_subscriber::fmt::layer().with_writer(io::stderr);
+    let _ = tracing_subscriber::registry()
+        .with(filter)
+        .with(output)
+        .try_init();
 }

@@ -86,8 +86,9 @@ async fn answer(
             writeln!(out, "{}", done(changed))?;
         }
         ["remove", key] => writeln!(out, "{}", done(client.remove(key).await?))?,
-        ["members", first, rest @ ..] => {
-            let words = [first].into_iter().chain(rest);
+        ["members", words @ ..] if !words.is_empty() => {
+            // Also accept commas, as `--peers` does.
+            let words = words.iter().flat_map(|word| word.split_terminator(','));
             let members = words.map(|word| member(manager, word));
             let members = members.collect::<Result<Vec<_>, _>>()?;
             client.change_members(&Members::new(members)).await?;

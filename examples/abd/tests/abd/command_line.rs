@@ -36,9 +36,9 @@ fn a_script_with_a_command_that_fails_fails() {
     assert_eq!(
         errors,
         [
-            "there is no command \"reed\"; help lists the commands",
+            "unknown command \"reed\"; help lists the commands",
             "usage: read KEY",
-            "a quote is not closed",
+            "missing closing quote",
         ]
     );
     assert_eq!(output.status.code(), Some(1));
@@ -49,6 +49,8 @@ fn arguments_that_are_wrong_are_named() {
     for (arguments, word) in [
         (&["serve", "--id", "0"][..], "--id"),
         (&["client", "--peers", "127.0.0.1:4001"], "--peers"),
+        (&["client", "--peers", "1=unix:1;2=unix:2"], "with commas"),
+        (&["serve", "--peers", "1=a:1 2=b:2"], "with commas"),
         (&["--replicas", "0"], "--replicas"),
     ] {
         let output = run(ABD, arguments, "").expect("it runs");
@@ -92,4 +94,28 @@ fn a_value_outlives_all_processes_that_have_it() {
     }
     let read = client("read k\n");
     assert_eq!(text(&read.stdout), "v\n", "{}", text(&read.stderr));
+}
+
+#[test]
+fn script_may_have_a_byte_order_mark_and_crlf() {
+    let output = run(ABD, &[], "\u{feff}write k v\r\nread k\r\n").expect("it runs");
+    assert_eq!(text(&output.stdout), "written\nv\n");
+}
+
+#[cfg(unix)]
+#[test]
+fn peer_lists_may_be_padded_and_repeated() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let peers = ["--peers", "1=unix:1, 2=unix:2,", "--peers", "3=unix:3"];
+    let _replicas = ["2", "3"].map(|id| {
+        let mut serve = std::process::Command::new(ABD);
+        serve.args(["serve", "--id", id, "--dir", "."]);
+        serve.args(peers).current_dir(&dir);
+        let mut replica = gorums_faults::processes::Process::new(serve);
+        replica.start().expect("it serves");
+        replica
+    });
+    let arguments = [&["client", "--timeout", "10000"][..], &peers].concat();
+    let output = harness::run::run_in(dir.path(), ABD, &arguments, "write k v\n");
+    assert_eq!(text(&output.expect("it runs").stdout), "written\n");
 }

@@ -37,7 +37,7 @@ fn a_script_with_a_command_that_fails_fails() {
     let output = run(EPAXOS, &[], "git k\nget\n").expect("it runs");
     let errors: Vec<&str> = text(&output.stderr).lines().collect();
     let expected = [
-        "there is no command \"git\"; help lists the commands",
+        "unknown command \"git\"; help lists the commands",
         "usage: get KEY",
     ];
     assert_eq!(errors, expected);

@@ -1,7 +1,7 @@
-//! State on disk: what is kept, and what is noticed.
+//! Durable state: old file formats, crashes, and the detection of lost state.
 
 use std::error::Error;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use harness::keeping::Keeper;
 
@@ -11,19 +11,39 @@ const KEEPER: Keeper<'_> = Keeper {
     read: "get greeting\n",
 };
 
-/// The files were written by the program of the commit 1741eba.
-#[test]
-fn files_of_format_1_are_opened() -> Result<(), Box<dyn Error>> {
-    let packed = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/format-1");
-    KEEPER.goes_on_with_format_1(Path::new(packed))
+/// Returns a directory of stored files. Commit 1741eba wrote those of format 1, and ab29a1e those of format 2.
+fn data(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/data")
+        .join(name)
 }
 
 #[test]
-fn a_process_that_was_killed_while_it_made_its_file_starts_again() -> Result<(), Box<dyn Error>> {
+fn files_of_format_1_are_opened() -> Result<(), Box<dyn Error>> {
+    KEEPER.goes_on_with_format_1(&data("format-1"))
+}
+
+#[test]
+fn files_of_format_2_are_opened() -> Result<(), Box<dyn Error>> {
+    KEEPER.opens_format_2(&data("format-2"))
+}
+
+#[test]
+fn upgraded_member_accepts_members_it_never_met() -> Result<(), Box<dyn Error>> {
+    KEEPER.accepts_unknown_members(&data("format-1"))
+}
+
+#[test]
+fn member_declared_new_is_accepted() -> Result<(), Box<dyn Error>> {
+    KEEPER.accepts_a_member_declared_new()
+}
+
+#[test]
+fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>> {
     KEEPER.survives_a_kill_while_it_begins()
 }
 
 #[test]
-fn a_member_without_what_it_had_is_refused() -> Result<(), Box<dyn Error>> {
+fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
     KEEPER.notices_lost_state("start a new one")
 }

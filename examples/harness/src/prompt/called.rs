@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use super::notices::notice;
 
 /// How long to wait for the first connections.
-const PATIENCE: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The nodes that a client calls. Its manager has to [keep them connected](gorums_runtime::ManagerBuilder::keep_connected),
 /// and should be [attentive](crate::member::attentive).
@@ -58,11 +58,11 @@ impl Called {
     }
 
     /// Waits until each node has been connected, or could not be.
-    pub(super) async fn tried(&self) {
+    pub(super) async fn first_attempts(&self) {
         let is_tried = |node: &NodeConnectivity| node.is_connected || node.last_failure.is_some();
         let tried = |_: &BTreeSet<NodeId>| self.connectivity.nodes().iter().all(is_tried);
         // What takes longer is told as it comes.
-        let _ = timeout(PATIENCE, self.connectivity.wait_until(tried)).await;
+        let _ = timeout(CONNECT_TIMEOUT, self.connectivity.wait_until(tried)).await;
     }
 
     /// Tells which nodes do not answer, which are lost, and which are back, until the manager is closed.
@@ -75,7 +75,7 @@ impl Called {
                 lost.insert(node.node_id);
                 let why = node.last_failure.map(|why| format!(": {}", why.message()));
                 let why = why.unwrap_or_default();
-                notice(format!("{noun} {} does not answer{why}", node.node_id));
+                notice(format!("{noun} {} is unreachable{why}", node.node_id));
             }
         }
         while let Some(event) = events.next().await {
@@ -83,23 +83,21 @@ impl Called {
             match event {
                 ConnectivityEvent::Disconnected { reason, .. } => {
                     lost.insert(id);
-                    notice(format!("{noun} {id} is lost: {}", reason.message()));
+                    notice(format!("{noun} {id} disconnected: {}", reason.message()));
                 }
-                _ if lost.remove(&id) => notice(format!("{noun} {id} is back")),
+                _ if lost.remove(&id) => notice(format!("{noun} {id} reconnected")),
                 _ => {}
             }
         }
     }
 
-    /// `1 of 3 servers answers; 2 are needed`, if fewer than a majority answer.
+    /// `1 of 3 servers reachable, 2 required`, if fewer than a majority answer.
     pub(super) fn shortage(&self, Answering { nodes, of }: Answering) -> Option<String> {
         let needed = of / 2 + 1;
         let plural = if of == 1 { "" } else { "s" };
-        let answer = if nodes == 1 { "answers" } else { "answer" };
-        let are = if needed == 1 { "is" } else { "are" };
         let noun = self.noun;
         (nodes < needed)
-            .then(|| format!("{nodes} of {of} {noun}{plural} {answer}; {needed} {are} needed"))
+            .then(|| format!("{nodes} of {of} {noun}{plural} reachable, {needed} required"))
     }
 }
 
@@ -117,12 +115,12 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_lost_majority_has_numbers() -> Result<(), ManagerError> {
+    async fn shortage_states_the_counts() -> Result<(), ManagerError> {
         let called = Called::new(&Manager::builder().connect_lazy().await?, "server");
         for (nodes, of, text) in [
-            (1, 3, Some("1 of 3 servers answers; 2 are needed")),
-            (2, 4, Some("2 of 4 servers answer; 3 are needed")),
-            (0, 1, Some("0 of 1 server answer; 1 is needed")),
+            (1, 3, Some("1 of 3 servers reachable, 2 required")),
+            (2, 4, Some("2 of 4 servers reachable, 3 required")),
+            (0, 1, Some("0 of 1 server reachable, 1 required")),
             (2, 3, None),
         ] {
             assert_eq!(called.shortage(Answering { nodes, of }).as_deref(), text);

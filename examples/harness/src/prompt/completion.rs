@@ -28,17 +28,17 @@ impl Completion {
     /// Where the last word of `line` begins, and what it may become.
     pub(super) fn of_last_word(&self, line: &str) -> (usize, Vec<String>) {
         let start = line.rfind(' ').map_or(0, |space| space + 1);
-        let (before, begun) = line.split_at(start);
+        let (before, prefix) = line.split_at(start);
         let before: Vec<&str> = before.split_whitespace().collect();
         let mut words = BTreeSet::new();
         for next in self.next(&before) {
             match next {
                 KEY => words.extend(self.keys.iter().map(String::as_str)),
-                next if is_word(next) => _ = words.insert(next),
+                next if is_literal(next) => _ = words.insert(next),
                 _ => {}
             }
         }
-        let words = words.into_iter().filter(|word| word.starts_with(begun));
+        let words = words.into_iter().filter(|word| word.starts_with(prefix));
         (start, words.map(|word| format!("{word} ")).collect())
     }
 
@@ -58,7 +58,7 @@ impl Completion {
             let mut expected = words.by_ref().take(before.len());
             let fits = before.iter().all(|word| {
                 let expected = expected.next();
-                expected.is_some_and(|expected| expected == *word || !is_word(expected))
+                expected.is_some_and(|expected| expected == *word || !is_literal(expected))
             });
             words.next().filter(|_| fits)
         })
@@ -66,7 +66,7 @@ impl Completion {
 }
 
 /// Whether a command has it as it is.
-fn is_word(part: &str) -> bool {
+fn is_literal(part: &str) -> bool {
     part.bytes().all(|byte| byte.is_ascii_lowercase())
 }
 
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_goes_on_as_the_usages_say() {
+    fn completions_follow_the_usage_strings() {
         let commands = [
             ("cfg NODES read KEY | cfg NODES write KEY VALUE", ""),
             ("change +ID ...", ""),

@@ -41,7 +41,7 @@ impl Input {
         editor.set_helper(Some(completion));
         // A terminal that cannot move its cursor has none.
         if let Ok(printer) = editor.create_external_printer() {
-            notices::print_by(printer);
+            notices::set_printer(printer);
         }
         Ok(Self::Terminal(Box::new(editor)))
     }
@@ -50,7 +50,7 @@ impl Input {
     pub(super) fn next(&mut self) -> Result<Option<String>, PromptError> {
         let editor = match self {
             Self::Terminal(editor) => editor,
-            Self::Script(lines) => return Ok(lines.next().transpose()?),
+            Self::Script(lines) => return Ok(lines.next().map(script_line).transpose()?),
         };
         loop {
             match editor.readline("> ") {
@@ -67,6 +67,18 @@ impl Input {
                 Err(error) => return Err(error.into()),
             }
         }
+    }
+}
+
+/// Strips a byte-order mark. Any line can have one if scripts were concatenated.
+fn script_line(line: io::Result<String>) -> io::Result<String> {
+    match line {
+        Ok(line) => Ok(line.trim_start_matches('\u{feff}').to_owned()),
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(io::Error::new(
+            error.kind(),
+            "the script has an unsupported encoding; save it as UTF-8",
+        )),
+        Err(error) => Err(error),
     }
 }
 

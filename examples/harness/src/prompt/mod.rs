@@ -13,6 +13,7 @@ use anstyle::{AnsiColor, Style};
 use rustyline::error::ReadlineError;
 use tokio::runtime::Runtime;
 use tokio::signal::ctrl_c;
+use tokio::task::JoinSet;
 
 pub use called::{Answering, Called};
 use completion::Completion;
@@ -20,13 +21,13 @@ use input::Input;
 pub use notices::notice;
 
 /// The command that ends each prompt, and what it does.
-pub const EXIT: (&str, &str) = ("exit", "end the client; quit does the same");
+pub const EXIT: (&str, &str) = ("exit", "exit the client (alias: quit)");
 
 /// Why a line is not a command.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum CommandError {
     /// No command has this name.
-    #[error("there is no command {0:?}; help lists the commands")]
+    #[error("unknown command {0:?}; help lists the commands")]
     Unknown(String),
     /// The command has other arguments.
     #[error("usage: {0}")]
@@ -50,10 +51,10 @@ impl CommandError {
 #[derive(Debug, thiserror::Error)]
 pub enum PromptError {
     /// Reading standard input or writing standard output failed.
-    #[error("cannot read commands or write answers: {0}")]
+    #[error("cannot read commands or print results: {0}")]
     Terminal(#[from] io::Error),
     /// The terminal failed.
-    #[error("the terminal failed: {0}")]
+    #[error("terminal error: {0}")]
     LineEditor(#[from] ReadlineError),
 }
 
@@ -85,10 +86,12 @@ pub fn run<E: Failure>(
     let mut input = Input::new(Completion::of(commands))?;
     let mut out = Output::default();
     let is_terminal = matches!(input, Input::Terminal(_));
-    runtime.block_on(called.tried());
+    runtime.block_on(called.first_attempts());
+    // Dropped with the prompt, so that closing the client is not reported as a lost connection.
+    let mut reporter = JoinSet::new();
     if is_terminal {
         writeln!(out, "{welcome}; help lists the commands")?;
-        runtime.spawn(called.clone().report());
+        reporter.spawn_on(called.clone().report(), runtime.handle());
     }
     let mut failed = false;
     let mut fail = |error: &dyn Display| {
@@ -119,14 +122,15 @@ pub fn run<E: Failure>(
                 match answered {
                     Some(Ok(())) => {}
                     Some(Err(error)) => fail(&reason(&error, called, is_terminal)),
-                    None => fail(&"interrupted; what was sent may take effect"),
+                    None => fail(&"interrupted; the command may still take effect"),
                 }
             }
         }
     }
-    Ok(match failed && !is_terminal {
-        true => ExitCode::FAILURE,
-        false => ExitCode::SUCCESS,
+    Ok(if failed && !is_terminal {
+        ExitCode::FAILURE
+    } else {
+        ExitCode::SUCCESS
     })
 }
 
@@ -151,7 +155,7 @@ async fn interrupt() {
 
 /// The words of a line, split as a shell does; none of a comment.
 fn split(line: &str) -> Result<Vec<String>, &'static str> {
-    shell_words::split(line).map_err(|_| "a quote is not closed")
+    shell_words::split(line).map_err(|_| "missing closing quote")
 }
 
 /// Writes commands and what they do, in two aligned columns.
@@ -228,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_no_command_says_why() {
+    fn invalid_command_reports_usage_or_name() {
         let commands = [("read KEY", "print a value"), ("help", "print this list")];
         let usage = CommandError::of(&["read", "a", "b"], &commands);
         assert_eq!(usage, CommandError::Usage("read KEY"));

@@ -18,7 +18,7 @@ pub fn notice(line: String) {
 }
 
 /// Lets `printer` print all further lines.
-pub(super) fn print_by(mut printer: impl ExternalPrinter + Send + 'static) {
+pub(super) fn set_printer(mut printer: impl ExternalPrinter + Send + 'static) {
     let (sender, lines) = channel();
     if TERMINAL.set(sender).is_ok() {
         // The printer may wait for the prompt, so it has a thread.

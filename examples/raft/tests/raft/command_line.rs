@@ -47,7 +47,7 @@ fn a_script_with_a_command_that_fails_fails() {
     assert_eq!(
         errors,
         [
-            "there is no command \"gett\"; help lists the commands",
+            "unknown command \"gett\"; help lists the commands",
             "usage: get KEY",
             "\"9\" is not ID=HOST:PORT, or the ID of a server that the client knows",
             "\"1=\" is not ID=HOST:PORT, or the ID of a server that the client knows",

@@ -1,7 +1,7 @@
-//! State on disk: what is kept, and what is noticed.
+//! Durable state: old file formats, crashes, and the detection of lost state.
 
 use std::error::Error;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use harness::keeping::{self, Keeper};
 use harness::peer;
@@ -14,28 +14,28 @@ const KEEPER: Keeper<'_> = Keeper {
     read: "get greeting\n",
 };
 
-/// The files were written by the program of the commit 1741eba.
+/// Returns a directory of stored files. Commit 1741eba wrote those of format 1, and ab29a1e those of format 2.
+fn data(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/data")
+        .join(name)
+}
+
 #[test]
 fn files_of_format_1_are_opened() -> Result<(), Box<dyn Error>> {
-    let packed = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/format-1");
-    KEEPER.goes_on_with_format_1(Path::new(packed))
+    KEEPER.goes_on_with_format_1(&data("format-1"))
 }
 
 #[test]
 fn a_file_of_format_1_with_a_snapshot_is_opened() -> Result<(), Box<dyn Error>> {
-    let packed = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/data/format-1-with-snapshot"
-    );
-    KEEPER.goes_on_with_format_1(Path::new(packed))
+    KEEPER.goes_on_with_format_1(&data("format-1-with-snapshot"))
 }
 
 /// One that had joined was started with itself in its list, and the others without.
 #[test]
 fn members_of_format_1_talk_to_each_other_though_their_lists_differ() -> Result<(), Box<dyn Error>>
 {
-    let packed = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/format-1");
-    let dir = keeping::unpack(Path::new(packed))?;
+    let dir = keeping::unpack(&data("format-1"))?;
     let mut four = Processes::on_sockets(KEEPER.binary, dir.path(), 4);
     let mut three = four.first(3);
     three.restart(1)?;
@@ -44,12 +44,32 @@ fn members_of_format_1_talk_to_each_other_though_their_lists_differ() -> Result<
 }
 
 #[test]
-fn a_process_that_was_killed_while_it_made_its_file_starts_again() -> Result<(), Box<dyn Error>> {
+fn files_of_format_2_are_opened() -> Result<(), Box<dyn Error>> {
+    KEEPER.opens_format_2(&data("format-2"))
+}
+
+#[test]
+fn files_of_format_2_with_a_snapshot_are_opened() -> Result<(), Box<dyn Error>> {
+    KEEPER.opens_format_2(&data("format-2-with-snapshot"))
+}
+
+#[test]
+fn upgraded_member_accepts_members_it_never_met() -> Result<(), Box<dyn Error>> {
+    KEEPER.accepts_unknown_members(&data("format-1"))
+}
+
+#[test]
+fn member_declared_new_is_accepted() -> Result<(), Box<dyn Error>> {
+    KEEPER.accepts_a_member_declared_new()
+}
+
+#[test]
+fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>> {
     KEEPER.survives_a_kill_while_it_begins()
 }
 
 #[test]
-fn a_member_without_what_it_had_is_refused() -> Result<(), Box<dyn Error>> {
+fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
     KEEPER.notices_lost_state("with a new id and --join")
 }
 

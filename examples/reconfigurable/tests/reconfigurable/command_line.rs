@@ -51,7 +51,7 @@ fn a_script_with_a_command_that_fails_fails() {
     assert_eq!(
         errors[..6],
         [
-            "there is no command \"reed\"; help lists the commands",
+            "unknown command \"reed\"; help lists the commands",
             "usage: write VALUE",
             "\"4\" is no change; write +4 to add node 4, and -4 to remove it",
             "the changes that were proposed leave no replicas; add some, and remove fewer",

@@ -3,7 +3,7 @@
 use std::error::Error;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    #[cfg(feature = "store")]
+    #[cfg(feature = "file")]
     gorums_build::compile_protos("proto/store.proto")?;
     Ok(())
 }

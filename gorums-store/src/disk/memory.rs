@@ -1,11 +1,10 @@
-//! A table in memory.
+//! The in-memory backend.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::{Commit, DiskError, Log, Pair};
+use super::{Backend, Batch, Completion, DiskError, Pair};
 
-/// A table that is gone when the process ends. A commit takes effect at once.
 #[derive(Debug, Default)]
 pub(super) struct Memory {
     pairs: Mutex<BTreeMap<Vec<u8>, Vec<u8>>>,
@@ -17,40 +16,34 @@ impl Memory {
     }
 }
 
-impl Log for Memory {
+impl Backend for Memory {
     fn load(&self) -> Result<Vec<Pair>, DiskError> {
-        let pairs = self.pairs();
-        let pairs = pairs
-            .iter()
-            .map(|(key, value)| (key.clone(), value.clone()));
-        Ok(pairs.collect())
+        Ok(self.pairs().clone().into_iter().collect())
     }
 
-    fn enqueue(&self, Commit { batch, done }: Commit) {
+    fn commit(&self, batch: Batch, completion: Completion) {
         let mut pairs = self.pairs();
-        for (key, value) in batch.changes {
+        for (key, value) in batch {
             match value {
                 Some(value) => pairs.insert(key, value),
                 None => pairs.remove(&key),
             };
         }
-        // Nobody may wait any more.
-        let _ = done.send(());
+        completion.succeed();
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Batch, Disk};
+    use crate::{Batch, Disk};
 
     #[tokio::test]
-    async fn what_was_committed_last_is_there_and_what_was_deleted_is_not() {
+    async fn commits_apply_in_call_order() {
         let disk = Disk::in_memory();
         let first = disk.commit(Batch::new().put("a", "1").put("b", "2"));
         let second = disk.commit(Batch::new().put("b", "3").delete("a"));
-        second.await.expect("it is written");
-        first.await.expect("it is written");
-        let pairs = disk.load().expect("it can be read");
-        assert_eq!(pairs, [(b"b".to_vec(), b"3".to_vec())]);
+        second.await.unwrap();
+        first.await.unwrap();
+        assert_eq!(disk.load().unwrap(), [(b"b".to_vec(), b"3".to_vec())]);
     }
 }

@@ -1,0 +1,97 @@
+//! Distinguishes a damaged file from an I/O error.
+//!
+//! redb's errors do not: it reports some damage as an I/O error, and panics on other damage. So the errors of the operating system
+//! are recorded below redb, and a failure counts as damage only if there was none.
+
+use std::cell::Cell;
+use std::io::{self, ErrorKind};
+use std::panic::{self, AssertUnwindSafe};
+use std::path::Path;
+use std::sync::{Arc, Once, OnceLock};
+
+use redb::StorageBackend;
+
+use super::StoreError;
+use crate::BoxError;
+
+/// Runs `open` on `storage`, and classifies a failure as [`StoreError::Open`] or [`StoreError::Damaged`].
+pub(super) fn classify<S: StorageBackend, T>(
+    path: &Path,
+    storage: S,
+    open: impl FnOnce(ErrorRecorder<S>) -> Result<T, BoxError>,
+) -> Result<T, StoreError> {
+    let first_error = Arc::new(OnceLock::new());
+    let storage = ErrorRecorder {
+        storage,
+        first_error: Arc::clone(&first_error),
+    };
+    let result = catch_panic(|| open(storage));
+    match first_error.get() {
+        Some(error) => Err(StoreError::open(path, copy(error))),
+        None => result.map_err(|error| StoreError::damaged(path, error.to_string())),
+    }
+}
+
+/// A redb backend that records the first I/O error of another.
+#[derive(Debug)]
+pub(super) struct ErrorRecorder<S> {
+    storage: S,
+    first_error: Arc<OnceLock<io::Error>>,
+}
+
+impl<S> ErrorRecorder<S> {
+    fn record<T>(&self, result: io::Result<T>) -> io::Result<T> {
+        result.inspect_err(|error| _ = self.first_error.set(copy(error)))
+    }
+}
+
+impl<S: StorageBackend> StorageBackend for ErrorRecorder<S> {
+    fn len(&self) -> io::Result<u64> {
+        self.record(self.storage.len())
+    }
+
+    fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
+        match self.storage.read(offset, len) {
+            // The file is truncated, or contains a wrong offset.
+            Err(error) if error.kind() == ErrorKind::UnexpectedEof => Err(error),
+            result => self.record(result),
+        }
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.record(self.storage.set_len(len))
+    }
+
+    fn sync_data(&self, eventual: bool) -> io::Result<()> {
+        self.record(self.storage.sync_data(eventual))
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.record(self.storage.write(offset, data))
+    }
+}
+
+fn copy(error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), error.to_string())
+}
+
+/// Converts a panic in `open` to an error, without printing it.
+fn catch_panic<T>(open: impl FnOnce() -> Result<T, BoxError>) -> Result<T, BoxError> {
+    thread_local! {
+        static IS_SILENT: Cell<bool> = const { Cell::new(false) };
+    }
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let previous = panic::take_hook();
+        panic::set_hook(Box::new(move |panic| {
+            if !IS_SILENT.get() {
+                previous(panic);
+            }
+        }));
+    });
+    // If panics abort, the message is the only explanation that the user gets.
+    IS_SILENT.set(cfg!(panic = "unwind"));
+    let result = panic::catch_unwind(AssertUnwindSafe(open));
+    IS_SILENT.set(false);
+    result.unwrap_or_else(|_| Err("its structure is inconsistent".into()))
+}

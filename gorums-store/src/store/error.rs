@@ -1,0 +1,107 @@
+//! The errors of a store.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use gorums_runtime::NodeId;
+
+use super::Owner;
+use super::label::FORMAT;
+use crate::{BoxError, DiskFailed};
+
+/// An error that prevents a member from using its file.
+#[derive(Debug, thiserror::Error)]
+pub enum StoreError {
+    /// The file cannot be opened, for example because of an I/O error. This does not indicate damage.
+    #[error("cannot open {}: {source}", path.display())]
+    Open {
+        /// The file's path.
+        path: PathBuf,
+        /// The cause.
+        source: BoxError,
+    },
+    /// The file's content is corrupt.
+    #[error(
+        "{} is damaged: {reason}; move it away and restart, and the other members will check whether this one may start empty",
+        path.display()
+    )]
+    Damaged {
+        /// The file's path.
+        path: PathBuf,
+        /// A description of the damage.
+        reason: String,
+    },
+    /// The file has a later format than this version supports.
+    #[error(
+        "{} has format {format}, but this program supports formats up to {FORMAT}; use a newer program",
+        path.display()
+    )]
+    Newer {
+        /// The file's path.
+        path: PathBuf,
+        /// The file's format.
+        format: u32,
+    },
+    /// The file belongs to another member or kind of system.
+    #[error(
+        "{} belongs to member {member} of {system}, not to member {} of {}; give each member its own file",
+        path.display(), owner.member, owner.system
+    )]
+    Foreign {
+        /// The file's path.
+        path: PathBuf,
+        /// The kind of system that the file belongs to.
+        system: String,
+        /// The member that the file belongs to.
+        member: u32,
+        /// The expected owner.
+        owner: Box<Owner>,
+    },
+    /// The file is empty or outdated: another member has recorded a run that it lacks.
+    #[error(
+        "{} is not the latest state of member {}: {witness}. Restore the latest file if you have it. Otherwise {}",
+        path.display(), owner.member, owner.replacement
+    )]
+    Lost {
+        /// The file's path.
+        path: PathBuf,
+        /// The member that recorded the run.
+        witness: Witness,
+        /// The member whose state is lost.
+        owner: Box<Owner>,
+    },
+    /// A write to the file failed.
+    #[error("cannot write {}: {source}", path.display())]
+    Write {
+        /// The file's path.
+        path: PathBuf,
+        /// The cause.
+        source: DiskFailed,
+    },
+}
+
+impl StoreError {
+    pub(super) fn open(path: &Path, source: impl Into<BoxError>) -> Self {
+        let (path, source) = (path.to_owned(), source.into());
+        Self::Open { path, source }
+    }
+
+    pub(super) fn damaged(path: &Path, reason: String) -> Self {
+        let path = path.to_owned();
+        Self::Damaged { path, reason }
+    }
+}
+
+/// The member that reported another member's lost state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Witness(pub(super) NodeId);
+
+impl fmt::Display for Witness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self(member) = self;
+        write!(
+            f,
+            "member {member} has seen a later state, which may contain acknowledged writes"
+        )
+    }
+}

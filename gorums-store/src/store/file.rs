@@ -1,0 +1,247 @@
+//! The redb backend: opening, verifying and creating a file.
+
+use std::ffi::OsString;
+use std::fs::{self, OpenOptions};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use redb::backends::FileBackend;
+use redb::{Database, StorageBackend};
+
+use super::writer::Writer;
+use super::{StoreError, damage, schema};
+use crate::{Backend, Batch, BoxError, Completion, DiskError, Pair};
+
+/// An open database and its writer thread.
+#[derive(Debug)]
+pub(super) struct File {
+    database: Arc<Database>,
+    writer: Writer,
+}
+
+impl File {
+    /// Opens and verifies an existing file. Also returns its encoded label, which is `None` in format 1.
+    pub(super) fn open(path: &Path) -> Result<(Self, Option<Vec<u8>>), StoreError> {
+        let storage = lock(path, false).map_err(|error| StoreError::open(path, error))?;
+        Self::verify(path, storage)
+    }
+
+    fn verify(
+        path: &Path,
+        storage: impl StorageBackend,
+    ) -> Result<(Self, Option<Vec<u8>>), StoreError> {
+        damage::classify(path, storage, |storage| {
+            if storage.len()? == 0 {
+                return Err("it is empty".into());
+            }
+            let mut database = Database::builder().create_with_backend(storage)?;
+            // redb does not verify checksums on ordinary reads.
+            if !database.check_integrity()? {
+                return Err("it failed the integrity check".into());
+            }
+            let label = schema::read_label(&database)?;
+            schema::read_records(&database)?;
+            Ok((Self::new(database), label))
+        })
+    }
+
+    /// Creates a file under a temporary name and renames it, so that a crash never leaves a partial file at `path`.
+    pub(super) fn create(path: &Path, label: &[u8]) -> Result<Self, BoxError> {
+        let mut temporary = OsString::from(path);
+        temporary.push(".new");
+        let storage = lock(Path::new(&temporary), true)?;
+        // Discard the leftovers of a crash, now that the lock is held.
+        storage.set_len(0)?;
+        let database = Database::builder().create_with_backend(storage)?;
+        schema::write_label(&database, label)?;
+        if path.try_exists()? {
+            return Err("another process has just created it".into());
+        }
+        fs::rename(&temporary, path)?;
+        sync_parent_directory(path)?;
+        Ok(Self::new(database))
+    }
+
+    fn new(database: Database) -> Self {
+        Self {
+            database: Arc::new(database),
+            writer: Writer::new(),
+        }
+    }
+
+    /// Writes `label`, and starts the writer thread.
+    pub(super) fn start(&self, label: &[u8]) -> Result<(), BoxError> {
+        schema::write_label(&self.database, label)?;
+        Ok(self.writer.start(Arc::clone(&self.database))?)
+    }
+
+    pub(super) fn writer(&self) -> &Writer {
+        &self.writer
+    }
+}
+
+impl Backend for File {
+    fn load(&self) -> Result<Vec<Pair>, DiskError> {
+        schema::read_records(&self.database).map_err(DiskError::Read)
+    }
+
+    fn commit(&self, batch: Batch, completion: Completion) {
+        self.writer.commit(batch, completion);
+    }
+
+    fn ready(&self, completion: Completion) {
+        self.writer.commit(Batch::new(), completion);
+    }
+}
+
+/// Opens a file with an exclusive lock.
+fn lock(path: &Path, create: bool) -> Result<FileBackend, BoxError> {
+    let mut options = OpenOptions::new();
+    options
+        .read(true)
+        .write(true)
+        .create(create)
+        .truncate(false);
+    Ok(FileBackend::new(options.open(path)?)?)
+}
+
+/// Makes a rename durable. Only Unix can open a directory for this.
+fn sync_parent_directory(path: &Path) -> io::Result<()> {
+    if cfg!(unix) {
+        let parent = path.parent().filter(|dir| !dir.as_os_str().is_empty());
+        fs::File::open(parent.unwrap_or(Path::new(".")))?.sync_all()?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicI64, Ordering};
+
+    use futures::FutureExt;
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::{Disk, DiskFailed};
+
+    /// A file whose operations fail once a budget is used up.
+    #[derive(Debug)]
+    struct Failing {
+        file: FileBackend,
+        budget: Arc<AtomicI64>,
+    }
+
+    impl Failing {
+        fn new(path: &Path, budget: i64) -> Self {
+            Self {
+                file: lock(path, false).unwrap(),
+                budget: Arc::new(budget.into()),
+            }
+        }
+
+        fn spend(&self) -> io::Result<&FileBackend> {
+            if self.budget.fetch_sub(1, Ordering::SeqCst) <= 0 {
+                return Err(io::Error::other("injected error"));
+            }
+            Ok(&self.file)
+        }
+    }
+
+    impl StorageBackend for Failing {
+        fn len(&self) -> io::Result<u64> {
+            self.spend()?.len()
+        }
+
+        fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
+            self.spend()?.read(offset, len)
+        }
+
+        fn set_len(&self, len: u64) -> io::Result<()> {
+            self.spend()?.set_len(len)
+        }
+
+        fn sync_data(&self, _: bool) -> io::Result<()> {
+            self.spend().map(drop)
+        }
+
+        fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+            self.spend()?.write(offset, data)
+        }
+    }
+
+    fn started(file: File) -> Disk {
+        file.start(b"label").unwrap();
+        file.writer().release();
+        Disk::new(Arc::new(file))
+    }
+
+    fn batch() -> Batch {
+        Batch::new().put([1], [2])
+    }
+
+    // Only Unix lets the test read a locked file.
+    #[cfg(unix)]
+    #[tokio::test]
+    async fn io_error_at_any_step_of_opening_is_not_damage_and_causes_none() {
+        let dir = TempDir::new().unwrap();
+        let path = dir.path().join("1.redb");
+        let disk = started(File::create(&path, b"label").unwrap());
+        disk.commit(batch()).await.unwrap();
+        let crashed = fs::read(&path).unwrap();
+        drop(disk);
+        let closed = fs::read(&path).unwrap();
+
+        for content in [crashed, closed] {
+            for budget in 0.. {
+                fs::write(&path, &content).unwrap();
+                let Err(error) = File::verify(&path, Failing::new(&path, budget)) else {
+                    assert!(budget > 0);
+                    break;
+                };
+                let expected = format!("cannot open {}: injected error", path.display());
+                assert_eq!(error.to_string(), expected, "step {budget}");
+                let (file, _) =
+                    File::open(&path).unwrap_or_else(|error| panic!("step {budget}: {error}"));
+                assert_eq!(file.load().unwrap(), [(vec![1], vec![2])], "step {budget}");
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn failed_commit_fails_all_later_ones() {
+        let dir = TempDir::new().unwrap();
+        let path = dir.path().join("1.redb");
+        drop(File::create(&path, b"label").unwrap());
+        let storage = Failing::new(&path, i64::MAX);
+        let budget = Arc::clone(&storage.budget);
+        let disk = started(File::verify(&path, storage).unwrap().0);
+
+        budget.store(0, Ordering::SeqCst);
+        assert_eq!(disk.ready().await, Ok(()), "`ready` needs no I/O");
+        assert_eq!(disk.commit(batch()).await, Err(DiskFailed));
+        budget.store(i64::MAX, Ordering::SeqCst);
+        assert_eq!(disk.commit(batch()).await, Err(DiskFailed));
+        assert_eq!(disk.ready().await, Err(DiskFailed));
+    }
+
+    #[tokio::test]
+    async fn commits_complete_only_after_release() {
+        let dir = TempDir::new().unwrap();
+        let file = Arc::new(File::create(&dir.path().join("1.redb"), b"label").unwrap());
+        file.start(b"label").unwrap();
+        let disk = Disk::new(Arc::clone(&file) as _);
+        let mut held = [disk.commit(batch()), disk.ready()];
+        // The second label is written in a later group than the commits.
+        for _ in 0..2 {
+            file.writer().set_label(Vec::new()).await.unwrap();
+        }
+        for durable in &mut held {
+            assert_eq!(durable.now_or_never(), None);
+        }
+        file.writer().release();
+        for durable in held {
+            assert_eq!(durable.await, Ok(()));
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! The exchange of run ids between members.
+
+use std::collections::HashSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures::StreamExt;
+use gorums_runtime::errors::NodeError;
+use gorums_runtime::prost::Message;
+use gorums_runtime::tonic::{Code, Status};
+use gorums_runtime::{Context, NodeId, System};
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use super::proto::Greeting;
+use super::proto::members_gorums::{MembersConfiguration, MembersReplica, MembersReplicaServer};
+use super::{Store, StoreError, Witness};
+
+const GREETING_TIMEOUT: Duration = Duration::from_secs(2);
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The progress of the check for lost state.
+#[derive(Debug)]
+pub(super) struct Check {
+    /// Whether greetings announce the current run.
+    announce: AtomicBool,
+    /// The members that have recorded the current run, including this one.
+    informed: Mutex<HashSet<NodeId>>,
+    /// The member that has reported lost state, if any.
+    witness: watch::Sender<Option<Witness>>,
+}
+
+impl Check {
+    pub(super) fn new(member: NodeId) -> Self {
+        Self {
+            announce: AtomicBool::new(false),
+            informed: Mutex::new(HashSet::from([member])),
+            witness: watch::Sender::new(None),
+        }
+    }
+
+    fn informed(&self) -> MutexGuard<'_, HashSet<NodeId>> {
+        self.informed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Store {
+    /// Returns the service that answers the other members' checks. Serve it with the replica's own services.
+    pub fn service(&self) -> MembersReplicaServer {
+        MembersReplicaServer::new(self.clone())
+    }
+
+    /// Checks this member's state with all reachable members, and then lets commits complete.
+    ///
+    /// Call it after [`start`](Self::start). Members that do not respond within two seconds are left to [`watch`](Self::watch).
+    ///
+    /// # Errors
+    ///
+    /// Returns [`StoreError::Lost`] if a member has seen a later state, and [`StoreError::Write`] if a write fails.
+    pub async fn meet(&self, system: &System) -> Result<(), StoreError> {
+        // Ask before announcing. A member that recorded the run of a rejected file would later reject the right file.
+        let mut unresponsive = Vec::new();
+        for error in self.greet(system, &[]).await? {
+            match error.code() {
+                Code::DeadlineExceeded => unresponsive.push(error.node_id()),
+                Code::FailedPrecondition => {
+                    tracing::warn!(name: "member_rejected", "rejected by another member: {error}");
+                }
+                // The member is down, or its program predates this service.
+                _ => {}
+            }
+        }
+        self.0.check.announce.store(true, Ordering::SeqCst);
+        self.greet(system, &unresponsive).await?;
+        self.0.file.writer().release();
+        Ok(())
+    }
+
+    /// Repeats the check every second with the members that have not responded, including those added later.
+    ///
+    /// Completes only if the check fails as in [`meet`](Self::meet). The caller must then stop serving.
+    pub async fn watch(&self, system: &System) -> StoreError {
+        let mut witness = self.0.check.witness.subscribe();
+        loop {
+            drop(timeout(RETRY_INTERVAL, witness.wait_for(Option::is_some)).await);
+            if let Err(error) = self.greet(system, &[]).await {
+                return error;
+            }
+        }
+    }
+
+    /// Greets the members that have not recorded this run, except `skip`. Returns the errors of the failed calls.
+    async fn greet(&self, system: &System, skip: &[NodeId]) -> Result<Vec<NodeError>, StoreError> {
+        let mut witness = self.0.check.witness.subscribe();
+        let reported = async { *witness.wait_for(Option::is_some).await.ok()? };
+        tokio::select! {
+            biased;
+            // An incoming call can report lost state while a slow member delays the outgoing ones.
+            Some(witness) = reported => Err(self.lost(witness)),
+            result = self.call_members(system, skip) => result,
+        }
+    }
+
+    async fn call_members(
+        &self,
+        system: &System,
+        skip: &[NodeId],
+    ) -> Result<Vec<NodeError>, StoreError> {
+        let mut errors = Vec::new();
+        let mut excluded = self.0.check.informed().clone();
+        excluded.extend(skip);
+        // This fails if no member remains.
+        let Ok(members) = system.configuration().without(excluded) else {
+            return Ok(errors);
+        };
+        let greeting = self.greeting();
+        let announces = greeting.sender != 0;
+        let members = MembersConfiguration::new(members);
+        let call = members.meet(greeting).with_timeout(GREETING_TIMEOUT);
+        let mut responses = call.responses();
+        while let Some((member, response)) = responses.next().await {
+            match response {
+                Ok(greeting) => {
+                    self.receive(member, &greeting).await?;
+                    if announces {
+                        self.0.check.informed().insert(member);
+                    }
+                }
+                Err(error) => errors.push(error),
+            }
+        }
+        Ok(errors)
+    }
+
+    fn greeting(&self) -> Greeting {
+        let announce = self.0.check.announce.load(Ordering::SeqCst);
+        self.label().greeting(announce)
+    }
+
+    /// Checks this member's state against a greeting, and durably records the sender's run.
+    async fn receive(&self, from: NodeId, greeting: &Greeting) -> Result<(), StoreError> {
+        let durable = {
+            let mut label = self.label();
+            if label.is_outdated_by(greeting) {
+                self.0.check.witness.send_replace(Some(Witness(from)));
+                return Err(self.lost(Witness(from)));
+            }
+            if !label.record(from.get(), greeting) {
+                return Ok(());
+            }
+            self.0.file.writer().set_label(label.encode_to_vec())
+        };
+        durable.await.map_err(|source| StoreError::Write {
+            path: self.0.path.clone(),
+            source,
+        })
+    }
+
+    fn lost(&self, witness: Witness) -> StoreError {
+        StoreError::Lost {
+            path: self.0.path.clone(),
+            witness,
+            owner: Box::new(self.0.owner.clone()),
+        }
+    }
+}
+
+impl MembersReplica for Store {
+    async fn meet(&self, ctx: &Context, greeting: Greeting) -> Result<Greeting, Status> {
+        let denied = || Status::permission_denied("only members of the system may call this");
+        let from = ctx.claimed_id().ok_or_else(denied)?;
+        ctx.release();
+        match self.receive(from, &greeting).await {
+            Ok(()) => Ok(self.greeting()),
+            Err(StoreError::Lost { .. }) => {
+                // Delay the caller's start until this process has exited, so that the two do not form a quorum.
+                ctx.cancelled().await;
+                Err(Status::unavailable("the member has lost its state"))
+            }
+            Err(error) => Err(Status::unavailable(error.to_string())),
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! A member's state in a file.
+
+mod damage;
+mod error;
+mod file;
+mod label;
+mod members;
+mod schema;
+mod writer;
+
+mod proto {
+    #![allow(
+        missing_docs,
+        unreachable_pub,
+        reason = "generated code in a private module"
+    )]
+    gorums_runtime::include_proto!("store");
+}
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::UNIX_EPOCH;
+
+use gorums_runtime::NodeId;
+use gorums_runtime::prost::Message;
+
+use crate::{Backend, Disk, Peer};
+pub use error::{StoreError, Witness};
+use file::File;
+use members::Check;
+use proto::{Label, Member};
+
+/// The member that a file belongs to.
+#[derive(Clone, Debug)]
+pub struct Owner {
+    /// The kind of system, such as `"raft"`. A file of another kind is rejected.
+    pub system: &'static str,
+    /// The member's id.
+    pub member: u32,
+    /// The system's initial members, if the protocol's quorums depend on them; otherwise empty.
+    ///
+    /// The first start stores this list, and later starts ignore it. See [`Store::founders`].
+    pub founders: Vec<Peer>,
+    /// Instructions for replacing a member. They follow the word "Otherwise" in the message of [`StoreError::Lost`].
+    pub replacement: &'static str,
+}
+
+/// A member's [`Disk`] in a redb file, with a check for [lost state](crate#lost-state).
+///
+/// Clones share the file. Dropping the last clone and the last `Disk` waits for queued commits, and closes the file. The cause
+/// of a failed write is logged with `tracing`.
+///
+/// ```no_run
+/// use gorums_runtime::System;
+/// use gorums_runtime::server::Router;
+/// use gorums_store::{Disk, Owner, Store};
+///
+/// async fn serve(replica: fn(Disk) -> Router) -> Result<(), Box<dyn std::error::Error>> {
+///     let owner = Owner {
+///         system: "locks",
+///         member: 1,
+///         founders: Vec::new(),
+///         replacement: "replace this member with one that has a new id",
+///     };
+///     let store = Store::open("/var/lib/locks/1.redb", owner)?;
+///     let system = System::builder(1, [(1, "10.0.0.1:4000"), (2, "10.0.0.2:4000")]).bind().await?;
+///     let services = replica(store.disk()).add_replica(store.service());
+///
+///     store.start()?;
+///     let _running = system.serve(services)?;
+///     // No commit completes before this check has passed.
+///     store.meet(&system).await?;
+///     // A member that was unreachable may still report lost state.
+///     Err(store.watch(&system).await.into())
+/// }
+/// ```
+#[derive(Clone, Debug)]
+pub struct Store(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    path: PathBuf,
+    owner: Owner,
+    file: Arc<File>,
+    label: Mutex<Label>,
+    check: Check,
+}
+
+impl Store {
+    /// Opens and verifies the file at `path`, or creates it. Blocks the thread meanwhile.
+    ///
+    /// redb panics on some damaged files. This function catches those panics, and wraps the process's panic hook to silence them.
+    ///
+    /// # Errors
+    ///
+    /// Fails on an I/O error, and if the file is in use, damaged, too new or not `owner`'s.
+    pub fn open(path: impl Into<PathBuf>, owner: Owner) -> Result<Self, StoreError> {
+        let path = path.into();
+        // Not `Path::exists`: an I/O error, or a link to an unmounted volume, is not a first start.
+        let (file, label) = match path.symlink_metadata() {
+            Ok(_) => {
+                let (file, label) = File::open(&path)?;
+                (file, Label::load(label.as_deref(), &path, &owner)?)
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let label = Label::new(&owner);
+                let file = File::create(&path, &label.encode_to_vec());
+                (file.map_err(|error| StoreError::open(&path, error))?, label)
+            }
+            Err(error) => return Err(StoreError::open(&path, error)),
+        };
+        Ok(Self(Arc::new(Inner {
+            check: Check::new(NodeId::new(owner.member)),
+            path,
+            owner,
+            file: Arc::new(file),
+            label: Mutex::new(label),
+        })))
+    }
+
+    /// Returns the table. Its commits are written after [`start`](Self::start), and complete after [`meet`](Self::meet).
+    pub fn disk(&self) -> Disk {
+        Disk::new(Arc::clone(&self.0.file) as _)
+    }
+
+    /// Returns the [`Owner::founders`] of this member's first start.
+    pub fn founders(&self) -> Vec<Peer> {
+        let founders = self.label().founders.clone().into_iter();
+        let founders = founders.map(|Member { id, address }| Peer { id, address });
+        founders.collect()
+    }
+
+    /// Returns a name for [`SystemBuilder::cluster`](gorums_runtime::SystemBuilder::cluster), so that members with different
+    /// founders reject each other.
+    ///
+    /// Returns `None` if there are no founders, if their ids do not fit in a name, or if the file was created in format 1.
+    pub fn cluster(&self) -> Option<String> {
+        Some(self.label().cluster.clone()).filter(|name| !name.is_empty())
+    }
+
+    /// Declares this member new, so that it may start empty although other members remember its id. Call it before
+    /// [`start`](Self::start).
+    ///
+    /// **This can lose acknowledged writes** if a quorum ever included the member. Call it only on an operator's request.
+    ///
+    /// The declaration is stored, so it also reaches members that are down now. A later loss of state is detected as usual.
+    /// Declarations for the same id are ordered by the system clock.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`StoreError::Open`] if the table is not empty. This keeps a forgotten flag from disabling the check for good.
+    pub fn declare_new(&self) -> Result<(), StoreError> {
+        let Inner { path, file, .. } = &*self.0;
+        let records = file.load().map_err(|error| StoreError::open(path, error))?;
+        if !records.is_empty() {
+            let reason = "the member was declared new, but the file contains data; start without the declaration to use \
+                          that data, or with an empty directory";
+            return Err(StoreError::open(path, reason));
+        }
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+        self.label().incarnation = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
+        Ok(())
+    }
+
+    /// Records a new run in the file, migrates the file if necessary, and starts writing commits.
+    ///
+    /// Call it after the replica has loaded and validated its state. A format 1 file does not name its owner, so until then it
+    /// may be another program's.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`StoreError::Open`] if the file cannot be written.
+    pub fn start(&self) -> Result<(), StoreError> {
+        let Inner { path, file, .. } = &*self.0;
+        let mut label = self.label();
+        label.push_run(fastrand::u64(1..));
+        file.start(&label.encode_to_vec())
+            .map_err(|error| StoreError::open(path, error))
+    }
+
+    /// Calls [`start`](Self::start). Kept for programs that use its earlier signature.
+    #[doc(hidden)]
+    pub fn begin(&self, _members: impl IntoIterator<Item = NodeId>) -> Result<(), StoreError> {
+        self.start()
+    }
+
+    fn label(&self) -> MutexGuard<'_, Label> {
+        self.0.label.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

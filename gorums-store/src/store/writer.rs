@@ -1,0 +1,143 @@
+//! The thread that writes a file, with group commit.
+
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
+use std::thread::{self, JoinHandle};
+use std::{io, iter};
+
+use redb::Database;
+
+use super::schema::{LABEL, RECORDS};
+use crate::{Batch, BoxError, Completion, Durable};
+
+/// The maximum number of requests that share one `fsync`.
+const MAX_GROUP_SIZE: usize = 1024;
+
+/// A handle to the writer thread. Dropping it waits until the queue is written.
+#[derive(Debug)]
+pub(super) struct Writer {
+    /// Declared before `thread`, so that the queue closes before the thread is joined.
+    queue: mpsc::Sender<Request>,
+    /// The thread's end of the queue, until the thread starts.
+    receiver: Mutex<Option<mpsc::Receiver<Request>>>,
+    thread: OnceLock<JoinOnDrop>,
+}
+
+#[derive(Debug)]
+enum Request {
+    Commit(Batch, Completion),
+    SetLabel(Vec<u8>, Completion),
+    Release,
+}
+
+impl Writer {
+    /// Creates a writer that only queues requests until it is started.
+    pub(super) fn new() -> Self {
+        let (queue, receiver) = mpsc::channel();
+        Self {
+            queue,
+            receiver: Mutex::new(Some(receiver)),
+            thread: OnceLock::new(),
+        }
+    }
+
+    /// Spawns the thread, unless it is already running.
+    pub(super) fn start(&self, database: Arc<Database>) -> io::Result<()> {
+        let mut receiver = self.receiver.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(receiver) = receiver.take() {
+            let builder = thread::Builder::new().name("gorums-store".to_owned());
+            let thread = builder.spawn(move || run(&database, &receiver))?;
+            self.thread.get_or_init(|| JoinOnDrop(Some(thread)));
+        }
+        Ok(())
+    }
+
+    /// Queues a batch. Its completion is held back until [`release`](Self::release).
+    pub(super) fn commit(&self, batch: Batch, completion: Completion) {
+        self.send(Request::Commit(batch, completion));
+    }
+
+    pub(super) fn set_label(&self, label: Vec<u8>) -> Durable {
+        let (completion, durable) = Completion::new();
+        self.send(Request::SetLabel(label, completion));
+        durable
+    }
+
+    /// Lets earlier and future commits complete.
+    pub(super) fn release(&self) {
+        self.send(Request::Release);
+    }
+
+    fn send(&self, request: Request) {
+        // After a failed write the queue is closed, and dropping the request fails it.
+        let _ = self.queue.send(request);
+    }
+}
+
+/// Serves the queue until it closes or a write fails.
+fn run(database: &Database, queue: &mpsc::Receiver<Request>) {
+    let mut is_released = false;
+    let mut durable = Vec::new();
+    for first in queue {
+        let queued = iter::once(first).chain(queue.try_iter());
+        let group: Vec<Request> = queued.take(MAX_GROUP_SIZE).collect();
+        if let Err(error) = write(database, &group) {
+            tracing::error!(name: "disk_failed", "cannot write to the disk: {error}");
+            return;
+        }
+        for request in group {
+            match request {
+                Request::Commit(_, completion) => durable.push(completion),
+                Request::SetLabel(_, completion) => completion.succeed(),
+                Request::Release => is_released = true,
+            }
+        }
+        if is_released {
+            durable.drain(..).for_each(Completion::succeed);
+        }
+    }
+}
+
+/// Writes a group in one durable transaction.
+fn write(database: &Database, group: &[Request]) -> Result<(), BoxError> {
+    let mut changes = Vec::new();
+    let mut label = None;
+    for request in group {
+        match request {
+            Request::Commit(batch, _) => changes.extend(&batch.changes),
+            Request::SetLabel(latest, _) => label = Some(latest.as_slice()),
+            Request::Release => {}
+        }
+    }
+    // `Disk::ready` queues an empty batch, which should not cost an `fsync`.
+    if changes.is_empty() && label.is_none() {
+        return Ok(());
+    }
+    let transaction = database.begin_write()?;
+    let mut records = transaction.open_table(RECORDS)?;
+    for (key, value) in changes {
+        match value {
+            Some(value) => records.insert(key.as_slice(), value.as_slice())?,
+            None => records.remove(key.as_slice())?,
+        };
+    }
+    drop(records);
+    if let Some(label) = label {
+        transaction.open_table(LABEL)?.insert((), label)?;
+    }
+    Ok(transaction.commit()?)
+}
+
+#[derive(Debug)]
+struct JoinOnDrop(Option<JoinHandle<()>>);
+
+impl Drop for JoinOnDrop {
+    fn drop(&mut self) {
+        // A waker can own the last handle, and then the writer thread itself drops it.
+        if let Some(handle) = self.0.take()
+            && handle.thread().id() != thread::current().id()
+        {
+            // A panic in the thread has already failed its commits.
+            let _ = handle.join();
+        }
+    }
+}
