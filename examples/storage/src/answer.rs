@@ -4,17 +4,17 @@ use std::io::{self, Write};
 
 use futures::future::join_all;
 use futures::{StreamExt, pin_mut};
+use gorums_runtime::Node;
 use gorums_runtime::errors::{MulticastError, NodeError, QuorumCallError};
 use gorums_runtime::prost_types::Timestamp;
-use gorums_runtime::{Node, NodeId};
-use harness::prompt::{self, Answering, Called, EXIT};
+use harness::prompt::{self, Answering, Called, CommandError, EXIT};
 
 use crate::client::{Client, Storage};
-use crate::command::{COMMANDS, Command, CommandError, Entry, Quorum, Rpc};
+use crate::command::{COMMANDS, Command, Entry, Quorum, Rpc};
 use crate::peers;
 use crate::proto::{ReadRequest, ReadResponse, WatchRequest, WriteRequest};
 use crate::quorum::newest;
-use crate::selection::SelectionError;
+use crate::selection::{Numbering, SelectionError};
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -56,15 +56,16 @@ pub(crate) async fn answer(
         Command::Configuration { replicas, call } => {
             quorum(&client.some(&replicas)?, call, out).await
         }
-        Command::Rpc { replica, call } => rpc(client, replica, call, out).await,
+        Command::Rpc { replica, call } => rpc(client, &replica, call, out).await,
         Command::Unicast { replica, entry } => {
-            let storage = client.one(replica)?;
-            storage.write_unicast(entry.as_of_now()).await?;
-            Ok(writeln!(out, "sent to replica {replica}: {entry}")?)
+            let storage = client.one(&replica)?;
+            storage.write_unicast(entry.to_request()).await?;
+            let replica = name(client, storage.as_node());
+            Ok(writeln!(out, "sent to {replica}: {entry}")?)
         }
         Command::Multicast { entry } => {
             let storage = client.all();
-            storage.write_multicast(entry.as_of_now()).await?;
+            storage.write_multicast(entry.to_request()).await?;
             let replicas = storage.configuration().size();
             Ok(writeln!(out, "sent to {replicas} replicas: {entry}")?)
         }
@@ -73,11 +74,13 @@ pub(crate) async fn answer(
                 .all()
                 .read_nested_qc(ReadRequest { key: key.clone() });
             let newest = newest(&mut read.majority().await?).unwrap_or_default();
-            Ok(writeln!(out, "{}", said(&key, &newest))?)
+            Ok(writeln!(out, "{}", format_read(&key, &newest))?)
         }
         Command::NestedWrite { entry } => {
             let storage = client.all();
-            let written = storage.write_nested_multicast(entry.as_of_now()).majority();
+            let written = storage
+                .write_nested_multicast(entry.to_request())
+                .majority();
             let (some, all) = (written.await?.len(), storage.configuration().size());
             Ok(writeln!(out, "{entry} (sent by {some} of {all} replicas)")?)
         }
@@ -100,19 +103,19 @@ async fn quorum(storage: &Storage, call: Quorum, out: &mut impl Write) -> Result
     match call {
         Quorum::Read { key } => {
             let read = storage.read_qc(ReadRequest { key: key.clone() }).await?;
-            writeln!(out, "{}", said(&key, &read))?;
+            writeln!(out, "{}", format_read(&key, &read))?;
         }
         Quorum::CorrectableRead { key } => {
             let read = storage.read_correctable(ReadRequest { key: key.clone() });
             let updates = read.updates();
             pin_mut!(updates);
             while let Some((value, level)) = updates.next().await {
-                writeln!(out, "level {level}: {}", said(&key, &value))?;
+                writeln!(out, "level {level}: {}", format_read(&key, &value))?;
             }
             read.done().await?;
         }
         Quorum::Write(entry) => {
-            let written = storage.write_qc(entry.as_of_now()).with_node_ids().await?;
+            let written = storage.write_qc(entry.to_request()).with_node_ids().await?;
             entry.check(written.value.new)?;
             let (some, all) = (written.node_ids.len(), storage.configuration().size());
             writeln!(out, "{entry} ({some} of {all} replicas)")?;
@@ -150,7 +153,7 @@ async fn watch(client: &Client, key: String, out: &mut impl Write) -> Result<(),
 /// A call to one replica.
 async fn rpc(
     client: &Client,
-    replica: NodeId,
+    replica: &str,
     call: Rpc,
     out: &mut impl Write,
 ) -> Result<(), Failure> {
@@ -158,19 +161,27 @@ async fn rpc(
     match call {
         Rpc::Read { key } => {
             let read = storage.read_rpc(ReadRequest { key: key.clone() }).await?;
-            writeln!(out, "{}", said(&key, &read))?;
+            writeln!(out, "{}", format_read(&key, &read))?;
         }
         Rpc::Write(entry) => {
-            let written = storage.write_rpc(entry.as_of_now()).await?;
+            let written = storage.write_rpc(entry.to_request()).await?;
             entry.check(written.new)?;
-            writeln!(out, "{entry} (at replica {replica})")?;
+            writeln!(out, "{entry} (at {})", name(client, storage.as_node()))?;
         }
     }
     Ok(())
 }
 
+/// Names a replica in the output. With zero-based numbering, an id would be mistaken for a position.
+fn name(client: &Client, replica: &Node) -> String {
+    match client.numbering() {
+        Numbering::Ids => format!("replica {}", replica.id()),
+        Numbering::ZeroBased => replica.address().to_string(),
+    }
+}
+
 /// The result of a read, as text.
-fn said(key: &str, read: &ReadResponse) -> String {
+fn format_read(key: &str, read: &ReadResponse) -> String {
     if read.ok {
         format!("{key} = {}", read.value)
     } else {
@@ -180,7 +191,7 @@ fn said(key: &str, read: &ReadResponse) -> String {
 
 impl Entry {
     /// The request that writes it, with the current time.
-    fn as_of_now(&self) -> WriteRequest {
+    fn to_request(&self) -> WriteRequest {
         WriteRequest {
             key: self.key.clone(),
             value: self.value.clone(),
@@ -209,12 +220,16 @@ fn nodes(client: &Client, out: &mut impl Write) -> io::Result<()> {
     let replicas = client.replicas();
     let width = replicas.nodes().map(|node| node.address().len()).max();
     let width = width.unwrap_or_default();
-    for node in replicas.nodes() {
+    for (position, node) in replicas.nodes().enumerate() {
         let (id, address) = (node.id(), node.address());
         let latency = latency(node);
         let error = node.last_error();
         let error = error.map_or_else(String::new, |error| format!("  {:?}", error.status.code()));
-        writeln!(out, "{id:<2}  {address:<width$}  {latency:>10}{error}")?;
+        match client.numbering() {
+            Numbering::Ids => write!(out, "{id:<2}")?,
+            Numbering::ZeroBased => write!(out, "{position:>2}  {id:>10}")?,
+        }
+        writeln!(out, "  {address:<width$}  {latency:>10}{error}")?;
     }
     Ok(())
 }

@@ -1,9 +1,12 @@
 //! The command line.
 
+use std::fmt::Display;
+use std::num::NonZeroU32;
 use std::path::PathBuf;
+use std::str::FromStr;
 
 use clap::{Parser, Subcommand, ValueEnum};
-use harness::peer::Peer;
+use harness::peer::PeerList;
 
 /// A replicated set of registers, read and written with quorum calls.
 ///
@@ -29,6 +32,10 @@ pub(crate) struct Args {
     #[arg(long, value_name = "HOST:PORT", global = true)]
     pub(crate) metrics: Option<String>,
 
+    /// Refer to replicas by position from 0 (`rpc 0`, `cfg 0:2`) instead of by id, as older scripts do
+    #[arg(long, global = true)]
+    pub(crate) zero_based: bool,
+
     /// What to run
     #[command(subcommand)]
     pub(crate) mode: Option<Mode>,
@@ -45,19 +52,13 @@ pub(crate) enum Mode {
         #[arg(
             long,
             value_name = "ID=HOST:PORT,...",
-            value_delimiter = ',',
             required_unless_present = "addrs"
         )]
-        peers: Vec<Peer>,
+        peers: Vec<PeerList>,
 
         /// The replicas' addresses alone, which get the ids 1, 2 and so on
-        #[arg(
-            long,
-            value_name = "HOST:PORT,...",
-            value_delimiter = ',',
-            conflicts_with = "peers"
-        )]
-        addrs: Vec<String>,
+        #[arg(long, value_name = "HOST:PORT,...", conflicts_with = "peers")]
+        addrs: Vec<List<String>>,
 
         /// Use TLS, with the certificates in this directory; their hosts have to be those of the addresses
         #[arg(long, value_name = "DIR")]
@@ -75,17 +76,16 @@ pub(crate) struct Certificates {
     pub(crate) dir: PathBuf,
 
     /// The ids of the members, separated by commas
-    #[arg(long, value_name = "ID,...", value_delimiter = ',', required = true, value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) ids: Vec<u32>,
+    #[arg(long, value_name = "ID,...", required = true)]
+    pub(crate) ids: Vec<List<NonZeroU32>>,
 
     /// The hosts of the members' addresses, separated by commas; clients check them
     #[arg(
         long,
         value_name = "HOST,...",
-        value_delimiter = ',',
         default_value = "localhost,127.0.0.1,::1"
     )]
-    pub(crate) hosts: Vec<String>,
+    pub(crate) hosts: Vec<List<String>>,
 }
 
 /// How to run one replica.
@@ -100,13 +100,8 @@ pub(crate) struct Serve {
     pub(crate) id: Option<u32>,
 
     /// The ids and addresses of all members, this one included, separated by commas; they may start in any order
-    #[arg(
-        long,
-        value_name = "ID=HOST:PORT,...",
-        value_delimiter = ',',
-        requires = "id"
-    )]
-    pub(crate) peers: Vec<Peer>,
+    #[arg(long, value_name = "ID=HOST:PORT,...", requires = "id")]
+    pub(crate) peers: Vec<PeerList>,
 
     /// The address to listen on, if it is not the one that the members have for this one
     #[arg(long, value_name = "HOST:PORT", requires = "id")]
@@ -139,9 +134,71 @@ impl From<Transport> for gorums_runtime::Transport {
     }
 }
 
+/// A non-empty, comma-separated list. Like [`PeerList`], it ignores padding and empty entries.
+#[derive(Clone, Debug)]
+pub(crate) struct List<T>(Vec<T>);
+
+impl<T: FromStr<Err: Display>> FromStr for List<T> {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let is_padding = |c: char| c.is_whitespace() || c == '\u{feff}';
+        let is_separator = |c: char| c.is_whitespace() || c == ';' || c == '|';
+        let entries = text.split(',').map(|entry| entry.trim_matches(is_padding));
+        let mut list = Vec::new();
+        for entry in entries.filter(|entry| !entry.is_empty()) {
+            if entry.contains(is_separator) && !entry.starts_with("unix:") {
+                return Err("separate the entries with commas".to_owned());
+            }
+            list.push(
+                entry
+                    .parse()
+                    .map_err(|error| format!("{entry:?}: {error}"))?,
+            );
+        }
+        if list.is_empty() {
+            return Err("the list is empty".to_owned());
+        }
+        Ok(Self(list))
+    }
+}
+
+impl<T> IntoIterator for List<T> {
+    type Item = T;
+    type IntoIter = std::vec::IntoIter<T>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.into_iter()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn lists_may_be_padded_but_need_commas() {
+        for (command, list) in [
+            ("client --peers", "1=a:1, 2=b:2,"),
+            ("client --addrs", "a:1, b:2,"),
+            ("serve --id 1 --peers", "1=a:1, 2=b:2,"),
+            ("certificates d --ids", "1, 2,"),
+            ("certificates d --ids 1 --hosts", "a, b,"),
+        ] {
+            let parse = |list: &str| {
+                let words = ["storage"].into_iter().chain(command.split(' '));
+                let args = Args::try_parse_from(words.chain([list]));
+                args.map(|args| format!("{args:?}"))
+            };
+            let plain = list.trim_end_matches(',').replace(' ', "");
+            assert_eq!(parse(list).unwrap(), parse(&plain).unwrap());
+            for separator in [";", " "] {
+                let error = parse(&plain.replace(',', separator)).unwrap_err();
+                assert!(error.to_string().contains("with commas"), "{error}");
+            }
+            assert!(parse(",").is_err(), "{command}");
+        }
+    }
 
     #[test]
     fn a_replica_has_peers_or_an_address_of_its_own() {

@@ -23,7 +23,7 @@ pub(crate) enum CertificatesError {
         source: io::Error,
     },
     /// A key in a file, or a host's name, is not valid.
-    #[error("cannot make {what}: {source}")]
+    #[error("cannot create {what}: {source}")]
     Invalid {
         /// What was to be made.
         what: String,
@@ -38,12 +38,12 @@ pub(crate) struct Directory(pub(crate) PathBuf);
 
 impl Directory {
     /// The certificate of the authority.
-    pub(crate) fn authority(&self) -> PathBuf {
+    pub(crate) fn ca(&self) -> PathBuf {
         self.0.join("ca.pem")
     }
 
     /// The private key of the authority.
-    fn authority_key(&self) -> PathBuf {
+    fn ca_key(&self) -> PathBuf {
         self.0.join("ca.key")
     }
 
@@ -67,31 +67,26 @@ pub(crate) fn make(options: &Certificates) -> Result<(), CertificatesError> {
         source,
     };
     fs::create_dir_all(&options.dir).map_err(access)?;
-    let authority = authority(&directory)?;
-    for &id in &options.ids {
+    let ca = load_or_create_ca(&directory)?;
+    let hosts: Vec<String> = options.hosts.iter().cloned().flatten().collect();
+    for id in options.ids.iter().cloned().flatten() {
         let uri = format!("gorums://node/{id}");
-        let path = directory.member(id);
-        issue(
-            &authority,
-            &path,
-            &format!("node {id}"),
-            Some(uri),
-            &options.hosts,
-        )?;
+        let path = directory.member(id.get());
+        issue(&ca, &path, &format!("node {id}"), Some(uri), &hosts)?;
         println!("{}: member {id}", path.display());
     }
     let path = directory.client();
-    issue(&authority, &path, "client", None, &[])?;
+    issue(&ca, &path, "client", None, &[])?;
     println!("{}: clients", path.display());
     Ok(())
 }
 
-type Authority = Issuer<'static, KeyPair>;
+type Ca = Issuer<'static, KeyPair>;
 
 /// The directory's authority.
-fn authority(directory: &Directory) -> Result<Authority, CertificatesError> {
-    let (path, certificate) = (directory.authority_key(), directory.authority());
-    let what = "the certificate of the authority";
+fn load_or_create_ca(directory: &Directory) -> Result<Ca, CertificatesError> {
+    let (path, certificate) = (directory.ca_key(), directory.ca());
+    let what = "the CA certificate";
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -116,7 +111,7 @@ fn authority(directory: &Directory) -> Result<Authority, CertificatesError> {
 
 /// Writes a new certificate and its private key to `path`.
 fn issue(
-    authority: &Authority,
+    ca: &Ca,
     path: &Path,
     name: &str,
     uri: Option<String>,
@@ -134,7 +129,7 @@ fn issue(
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
         let key = KeyPair::generate()?;
-        let certificate = params.signed_by(&key, authority)?;
+        let certificate = params.signed_by(&key, ca)?;
         Ok(certificate.pem() + &key.serialize_pem())
     };
     let pem = make().map_err(|error| invalid(&format!("the certificate of {name}"), error))?;

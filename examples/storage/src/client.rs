@@ -12,7 +12,7 @@ use harness::prompt::Called;
 use crate::proto::membership_gorums::MembershipConfiguration;
 use crate::proto::storage_gorums::{StorageConfiguration, StorageNode};
 use crate::quorum::Majority;
-use crate::selection::{Selection, SelectionError};
+use crate::selection::{Numbering, SelectionError};
 use crate::watch::Watch;
 
 /// The storage on a number of replicas, of which a minority may be down.
@@ -23,6 +23,7 @@ pub(crate) type Storage = StorageConfiguration<Majority>;
 pub(crate) struct Client {
     manager: Manager,
     timeout: Duration,
+    numbering: Numbering,
     watch: Watch,
 }
 
@@ -34,6 +35,7 @@ impl Client {
         credentials: Option<Credentials>,
         transport: Transport,
         timeout: Duration,
+        numbering: Numbering,
         metrics: &Metrics,
     ) -> Result<Self, ManagerError> {
         let watch = Watch::default();
@@ -50,6 +52,7 @@ impl Client {
         Ok(Self {
             manager,
             timeout,
+            numbering,
             watch,
         })
     }
@@ -65,15 +68,14 @@ impl Client {
     }
 
     /// The storage on some replicas.
-    pub(crate) fn some(&self, selection: &Selection) -> Result<Storage, SelectionError> {
-        let ids: Vec<NodeId> = self.replicas().node_ids().collect();
-        let selected = selection.of(&ids)?;
+    pub(crate) fn some(&self, selection: &str) -> Result<Storage, SelectionError> {
+        let selected = self.numbering.many(selection, &self.ids())?;
         Ok(self.on(self.manager.configuration_of(selected)?))
     }
 
     /// The storage on one replica.
-    pub(crate) fn one(&self, replica: NodeId) -> Result<StorageNode, SelectionError> {
-        let node = self.all().node(replica);
+    pub(crate) fn one(&self, replica: &str) -> Result<StorageNode, SelectionError> {
+        let node = self.all().node(self.numbering.one(replica, &self.ids())?);
         node.map_err(|_| SelectionError::Unknown(replica.to_string()))
     }
 
@@ -90,6 +92,14 @@ impl Client {
     /// Reports new values of `key` from now on.
     pub(crate) fn watch(&self, key: String) {
         self.watch.add(key);
+    }
+
+    pub(crate) fn numbering(&self) -> Numbering {
+        self.numbering
+    }
+
+    fn ids(&self) -> Vec<NodeId> {
+        self.replicas().node_ids().collect()
     }
 
     fn on(&self, replicas: Configuration) -> Storage {

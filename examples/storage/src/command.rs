@@ -1,23 +1,20 @@
 //! The commands of the client.
 
-use gorums_runtime::NodeId;
-use harness::prompt;
-
-use crate::selection::{Selection, SelectionError};
+use harness::prompt::CommandError;
 
 /// A command with an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
     /// A call to one replica.
-    Rpc { replica: NodeId, call: Rpc },
+    Rpc { replica: String, call: Rpc },
     /// A one-way call to one replica.
-    Unicast { replica: NodeId, entry: Entry },
+    Unicast { replica: String, entry: Entry },
     /// A one-way call to all replicas.
     Multicast { entry: Entry },
     /// A quorum call on all replicas.
     Quorum { call: Quorum },
     /// A quorum call on some of the replicas.
-    Configuration { replicas: Selection, call: Quorum },
+    Configuration { replicas: String, call: Quorum },
     /// A quorum call, for which each replica makes a quorum call on its peers.
     NestedRead { key: String },
     /// A quorum call, for which each replica makes a multicast to its peers.
@@ -54,43 +51,37 @@ pub(crate) enum Quorum {
     Write(Entry),
 }
 
-/// Why a line is not a command.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum CommandError {
-    #[error(transparent)]
-    Command(#[from] prompt::CommandError),
-    #[error(transparent)]
-    Selection(#[from] SelectionError),
-}
-
 /// The commands and what they do, in the order in which help shows them.
 pub(crate) const COMMANDS: [(&str, &str); 11] = [
     (
         QC,
-        "a quorum call on all replicas; cread prints better values as replies arrive",
+        "make a quorum call on all replicas; cread also prints preliminary values as replies arrive",
     ),
-    (CFG, "a quorum call on some replicas, such as 1,3 or 1-3"),
-    (RPC, "a call to one replica"),
-    (UCAST, "a one-way write to one replica"),
-    (MCAST, "a one-way write to all replicas"),
+    (
+        CFG,
+        "make a quorum call on some replicas, such as 1,3 or 1-3",
+    ),
+    (RPC, "call one replica"),
+    (UCAST, "send a one-way write to one replica"),
+    (MCAST, "send a one-way write to all replicas"),
     (
         NREAD,
-        "a quorum call on all replicas, each of which makes one on its peers",
+        "nested read: each replica makes its own quorum call on its peers",
     ),
     (
         NWRITE,
-        "a quorum call on all replicas, each of which sends the value to its peers",
+        "nested write: each replica multicasts the value to its peers",
     ),
-    (WATCH, "from now on, print each new value of the key"),
+    (WATCH, "print each new value of a key"),
     (
         PEERS,
-        "which peers each replica is connected to, and why not to the others",
+        "show the connections between the replicas, and the cause of each failure",
     ),
     (
         NODES,
-        "the replicas' numbers, addresses, latencies and last errors",
+        "list the replicas' numbers, addresses, latencies and last errors",
     ),
-    (HELP, "this list; quote arguments that contain spaces"),
+    (HELP, "print this list; quote arguments that contain spaces"),
 ];
 
 const QC: &str = "qc read KEY | qc cread KEY | qc write KEY VALUE";
@@ -108,22 +99,22 @@ const HELP: &str = "help";
 impl Command {
     /// Parses the words of a line.
     pub(crate) fn parse(words: &[&str]) -> Result<Self, CommandError> {
-        let no_command = || prompt::CommandError::of(words, &COMMANDS);
+        let no_command = || CommandError::of(words, &COMMANDS);
         Ok(match words {
             ["qc", call @ ..] => Self::Quorum {
                 call: Quorum::parse(call).ok_or_else(no_command)?,
             },
             ["cfg", replicas, call @ ..] => Self::Configuration {
                 call: Quorum::parse(call).ok_or_else(no_command)?,
-                replicas: replicas.parse()?,
+                replicas: (*replicas).to_string(),
             },
             ["rpc", replica, call @ ..] => Self::Rpc {
                 call: Rpc::parse(call).ok_or_else(no_command)?,
-                replica: number(replica)?,
+                replica: (*replica).to_string(),
             },
             ["ucast", replica, entry @ ..] => Self::Unicast {
                 entry: Entry::parse(entry).ok_or_else(no_command)?,
-                replica: number(replica)?,
+                replica: (*replica).to_string(),
             },
             ["mcast", entry @ ..] => Self::Multicast {
                 entry: Entry::parse(entry).ok_or_else(no_command)?,
@@ -140,7 +131,7 @@ impl Command {
             ["peers"] => Self::Peers,
             ["nodes"] => Self::Nodes,
             ["help"] => Self::Help,
-            _ => return Err(no_command().into()),
+            _ => return Err(no_command()),
         })
     }
 }
@@ -184,12 +175,6 @@ impl Entry {
     }
 }
 
-/// The number of a replica.
-fn number(word: &str) -> Result<NodeId, SelectionError> {
-    let malformed = |_| SelectionError::Malformed(word.to_string());
-    word.parse().map_err(malformed)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -219,28 +204,28 @@ mod tests {
             (
                 "cfg 1,3 cread k",
                 Command::Configuration {
-                    replicas: "1,3".parse().expect("two replicas"),
+                    replicas: "1,3".to_string(),
                     call: Quorum::CorrectableRead { key: key() },
                 },
             ),
             (
                 "rpc 1 read k",
                 Command::Rpc {
-                    replica: NodeId::new(1),
+                    replica: "1".to_string(),
                     call: Rpc::Read { key: key() },
                 },
             ),
             (
                 "rpc 1 write k v",
                 Command::Rpc {
-                    replica: NodeId::new(1),
+                    replica: "1".to_string(),
                     call: Rpc::Write(entry("k", "v")),
                 },
             ),
             (
                 "ucast 2 k v",
                 Command::Unicast {
-                    replica: NodeId::new(2),
+                    replica: "2".to_string(),
                     entry: entry("k", "v"),
                 },
             ),
@@ -265,19 +250,16 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_no_command_says_why() {
-        let usage = |usage| CommandError::from(prompt::CommandError::Usage(usage));
-        let malformed = |text: &str| SelectionError::Malformed(text.to_string()).into();
+    fn invalid_command_reports_usage_or_name() {
+        let usage = CommandError::Usage;
         for (line, why) in [
             ("qc", usage(QC)),
             ("qc write k", usage(QC)),
             ("qc read a b", usage(QC)),
             ("cfg", usage(CFG)),
             ("cfg 1-2 erase k", usage(CFG)),
-            ("cfg all read k", malformed("all")),
             ("rpc 1", usage(RPC)),
             ("rpc 1 cread k", usage(RPC)),
-            ("rpc one read k", malformed("one")),
             ("ucast k v", usage(UCAST)),
             ("mcast k", usage(MCAST)),
             ("nread", usage(NREAD)),
@@ -285,10 +267,7 @@ mod tests {
             ("watch", usage(WATCH)),
             ("peers 1", usage(PEERS)),
             ("nodes all", usage(NODES)),
-            (
-                "reed k",
-                prompt::CommandError::Unknown("reed".to_string()).into(),
-            ),
+            ("reed k", CommandError::Unknown("reed".to_string())),
         ] {
             assert_eq!(parse(line), Err(why), "{line:?}");
         }

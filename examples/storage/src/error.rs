@@ -38,7 +38,7 @@ pub(crate) enum Error {
         source: io::Error,
     },
     /// The process cannot be told to end.
-    #[error("cannot wait for signals: {0}")]
+    #[error("cannot install signal handlers: {0}")]
     Signals(io::Error),
     /// The replicas' addresses are wrong.
     #[error(transparent)]

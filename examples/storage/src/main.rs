@@ -32,6 +32,7 @@ use crate::args::{Args, Mode};
 use crate::certificates::Directory;
 use crate::client::Client;
 use crate::error::Error;
+use crate::selection::Numbering;
 
 /// The messages, the quorum calls and the replica trait, as generated from `proto/storage.proto`.
 #[allow(
@@ -56,10 +57,15 @@ fn run(args: Args) -> Result<ExitCode, Error> {
     let runtime = Runtime::new().map_err(Error::Runtime)?;
     let transport = args.transport.into();
     let timeout = Duration::from_millis(args.timeout);
+    let numbering = if args.zero_based {
+        Numbering::ZeroBased
+    } else {
+        Numbering::Ids
+    };
     let metrics = Metrics::new();
     if let Some(address) = args.metrics {
-        let listens = runtime.block_on(metrics::serve(&address, &metrics))?;
-        eprintln!("metrics on http://{listens}/metrics");
+        let bound = runtime.block_on(metrics::serve(&address, &metrics))?;
+        eprintln!("metrics on http://{bound}/metrics");
     }
     match args.mode {
         None => {
@@ -71,6 +77,7 @@ fn run(args: Args) -> Result<ExitCode, Error> {
                 None,
                 transport,
                 timeout,
+                numbering,
                 &metrics,
             ))?;
             Ok(prompt::run(&runtime, &client)?)
@@ -80,12 +87,18 @@ fn run(args: Args) -> Result<ExitCode, Error> {
             Ok(ExitCode::SUCCESS)
         }
         Some(Mode::Client { peers, addrs, tls }) => {
-            let numbered = (1..).zip(addrs);
+            let numbered = (1..).zip(addrs.into_iter().flatten());
             let numbered = numbered.map(|(id, address)| Peer { id, address });
-            let peers: Vec<Peer> = peers.into_iter().chain(numbered).collect();
+            let peers: Vec<Peer> = peers.into_iter().flatten().chain(numbered).collect();
             let tls = tls.map(|directory| tls::client(&Directory(directory)));
-            let connecting =
-                Client::connect(&peers, tls.transpose()?, transport, timeout, &metrics);
+            let connecting = Client::connect(
+                &peers,
+                tls.transpose()?,
+                transport,
+                timeout,
+                numbering,
+                &metrics,
+            );
             let client = runtime.block_on(connecting)?;
             Ok(prompt::run(&runtime, &client)?)
         }

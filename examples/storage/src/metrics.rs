@@ -16,14 +16,14 @@ use crate::error::Error;
 /// The format that `text` writes.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// Serves `metrics` over HTTP in the background, at the path `/metrics` of `address`. Returns where it listens.
+/// Serves `metrics` over HTTP in the background, at the path `/metrics` of `address`. Returns where it bound.
 pub(crate) async fn serve(address: &str, metrics: &Metrics) -> Result<SocketAddr, Error> {
     let failed = |source| Error::Metrics {
         address: address.to_owned(),
         source,
     };
     let listener = TcpListener::bind(address).await.map_err(failed)?;
-    let listens = listener.local_addr().map_err(failed)?;
+    let bound = listener.local_addr().map_err(failed)?;
     let mut registry = Registry::default();
     registry.register_collector(Box::new(metrics.clone()));
     let registry = Arc::new(registry);
@@ -42,5 +42,5 @@ pub(crate) async fn serve(address: &str, metrics: &Metrics) -> Result<SocketAddr
     let routes = axum::Router::new().route("/metrics", scrape);
     // It ends with the process.
     tokio::spawn(async { axum::serve(listener, routes).await });
-    Ok(listens)
+    Ok(bound)
 }

@@ -23,8 +23,11 @@ pub(crate) fn write(
     out: &mut impl Write,
 ) -> io::Result<()> {
     let answers: BTreeMap<NodeId, _> = answers.iter().map(|(id, answer)| (*id, answer)).collect();
-    let told = answers.values().filter_map(|answer| answer.as_ref().ok());
-    let ids: BTreeSet<u32> = told.flat_map(|it| &it.peers).map(|peer| peer.id).collect();
+    let responses = answers.values().filter_map(|answer| answer.as_ref().ok());
+    let ids: BTreeSet<u32> = responses
+        .flat_map(|it| &it.peers)
+        .map(|peer| peer.id)
+        .collect();
     let head: Vec<String> = ids.iter().map(|id| format!("{id:<4}")).collect();
     writeln!(out, "{:10}  {}", "replica", head.join("  ").trim_end())?;
     let mut down: BTreeMap<u32, (Vec<String>, &Peer)> = BTreeMap::new();
@@ -54,7 +57,10 @@ pub(crate) fn write(
     }
     for (id, (by, peer)) in down {
         let (by, since, failure) = (by.join(", "), since(peer), &peer.failure);
-        writeln!(out, "{id} has been down for {since} s, say {by}: {failure}")?;
+        writeln!(
+            out,
+            "{id} has been down for {since} s (reported by {by}): {failure}"
+        )?;
     }
     Ok(())
 }

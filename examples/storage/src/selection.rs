@@ -1,98 +1,144 @@
-//! The replicas that a command selects.
-
-use std::ops::RangeInclusive;
-use std::str::FromStr;
+//! The replica numbers in commands.
 
 use gorums_runtime::NodeId;
 use gorums_runtime::errors::ConfigurationError;
 
-/// Some of the replicas, by their numbers: `1,3`, or `1-3`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Selection(Vec<RangeInclusive<NodeId>>);
+const ZERO_BASED_HINT: &str = "run a script that counts replicas from 0 with --zero-based";
 
-/// Why a text selects no replicas.
+/// The way in which commands refer to replicas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Numbering {
+    /// By id: `1,3`, or the inclusive range `1-3`.
+    Ids,
+    /// By position in the client's list: `0,2`, or the half-open range `0:2`.
+    ZeroBased,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum SelectionError {
-    #[error("{0:?} selects no replicas; give their numbers, as in 1,3, or a range, as in 1-3")]
-    Malformed(String),
+    #[error("{0:?} is not a replica number")]
+    NotANumber(String),
+    #[error("invalid selection {0:?}; write ids, as in 1,3, or a range, as in 1-3")]
+    InvalidIds(String),
+    #[error("invalid selection {0:?}; write positions, as in 0,2, or a range, as in 0:2")]
+    InvalidPositions(String),
     #[error("there is no replica {0}; nodes lists them")]
     Unknown(String),
+    #[error("there is no replica 0: ids start at 1; {ZERO_BASED_HINT}")]
+    ZeroId,
+    #[error("invalid selection {0:?}; write a range of ids as 1-3, or {ZERO_BASED_HINT}")]
+    HalfOpenIds(String),
     #[error(transparent)]
     Configuration(#[from] ConfigurationError),
 }
 
-impl Selection {
-    /// The selected ones of `all`.
-    pub(crate) fn of(&self, all: &[NodeId]) -> Result<Vec<NodeId>, SelectionError> {
+impl Numbering {
+    /// Resolves the number of one replica in `all`.
+    pub(crate) fn one(self, text: &str, all: &[NodeId]) -> Result<NodeId, SelectionError> {
+        let not_a_number = |_| SelectionError::NotANumber(text.to_owned());
+        let number: u32 = text.parse().map_err(not_a_number)?;
+        let found = match self {
+            Self::Ids if number == 0 => return Err(SelectionError::ZeroId),
+            Self::Ids => all.iter().find(|id| id.get() == number),
+            Self::ZeroBased => all.get(number as usize),
+        };
+        found
+            .copied()
+            .ok_or_else(|| SelectionError::Unknown(text.to_owned()))
+    }
+
+    /// Resolves a comma-separated list of numbers and ranges.
+    pub(crate) fn many(self, text: &str, all: &[NodeId]) -> Result<Vec<NodeId>, SelectionError> {
         let mut selected = Vec::new();
-        for range in &self.0 {
-            let before = selected.len();
-            selected.extend(all.iter().filter(|id| range.contains(id)));
-            if selected.len() == before {
-                let (first, last) = (range.start(), range.end());
-                return Err(SelectionError::Unknown(match first == last {
-                    true => first.to_string(),
-                    false => format!("{first}-{last}"),
-                }));
+        for part in text.split(',') {
+            if part.parse::<u32>().is_ok() {
+                selected.push(self.one(part, all)?);
+                continue;
             }
+            let range = match self {
+                Self::Ids if part.contains(':') => Err(SelectionError::HalfOpenIds(text.into())),
+                Self::Ids => id_range(part, all).ok_or(SelectionError::InvalidIds(text.into())),
+                Self::ZeroBased => {
+                    position_range(part, all).ok_or(SelectionError::InvalidPositions(text.into()))
+                }
+            }?;
+            if range.is_empty() {
+                return Err(SelectionError::Unknown(part.to_owned()));
+            }
+            selected.extend(range);
         }
         Ok(selected)
     }
 }
 
-impl FromStr for Selection {
-    type Err = SelectionError;
+/// Resolves `FIRST-LAST`. Returns `None` if the range is malformed.
+fn id_range(text: &str, all: &[NodeId]) -> Option<Vec<NodeId>> {
+    let (first, last) = text.split_once('-')?;
+    let range = first.parse::<u32>().ok()?..=last.parse().ok()?;
+    let ids = all.iter().filter(|id| range.contains(&id.get()));
+    (!range.is_empty()).then(|| ids.copied().collect())
+}
 
-    fn from_str(text: &str) -> Result<Self, SelectionError> {
-        let range = |part: &str| {
-            let (first, last) = part.split_once('-').unwrap_or((part, part));
-            let (first, last) = (first.parse().ok()?, last.parse().ok()?);
-            (first <= last).then_some(first..=last)
-        };
-        let ranges = text.split(',').map(range).collect::<Option<_>>();
-        let malformed = || SelectionError::Malformed(text.to_owned());
-        ranges.map(Self).ok_or_else(malformed)
-    }
+/// Resolves `[START]:[END]`. Returns `None` if the range is malformed, and no replicas if it exceeds the list.
+fn position_range(text: &str, all: &[NodeId]) -> Option<Vec<NodeId>> {
+    let bound = |text: &str, default| match text {
+        "" => Some(default),
+        text => text.parse::<usize>().ok(),
+    };
+    let (start, end) = text.split_once(':')?;
+    let range = bound(start, 0)?..bound(end, all.len())?;
+    (!range.is_empty()).then(|| all.get(range).unwrap_or_default().to_vec())
 }
 
 #[cfg(test)]
 mod tests {
+    use super::Numbering::{Ids, ZeroBased};
     use super::*;
 
-    fn select(text: &str) -> Result<Vec<u32>, SelectionError> {
-        let selected = text
-            .parse::<Selection>()?
-            .of(&[1, 2, 3, 7].map(NodeId::new))?;
+    fn select(numbering: Numbering, text: &str) -> Result<Vec<u32>, SelectionError> {
+        let selected = numbering.many(text, &[1, 2, 3, 7].map(NodeId::new))?;
         Ok(selected.into_iter().map(NodeId::get).collect())
     }
 
     #[test]
-    fn replicas_are_selected_one_by_one_or_as_a_range() {
-        for (text, selected) in [
-            ("1", &[1][..]),
-            ("7,2", &[7, 2]),
-            ("2-3", &[2, 3]),
-            ("1,3-9", &[1, 3, 7]),
+    fn lists_and_ranges_select_replicas() {
+        for (numbering, text, selected) in [
+            (Ids, "1", &[1][..]),
+            (Ids, "7,2", &[7, 2]),
+            (Ids, "2-3", &[2, 3]),
+            (Ids, "1,3-9", &[1, 3, 7]),
+            (ZeroBased, "0", &[1]),
+            (ZeroBased, "3,1", &[7, 2]),
+            (ZeroBased, "1:3", &[2, 3]),
+            (ZeroBased, ":2", &[1, 2]),
+            (ZeroBased, "2:", &[3, 7]),
+            (ZeroBased, ":", &[1, 2, 3, 7]),
         ] {
-            assert_eq!(select(text), Ok(selected.to_vec()), "{text}");
+            assert_eq!(select(numbering, text), Ok(selected.to_vec()), "{text}");
         }
     }
 
     #[test]
-    fn what_selects_no_replicas_says_why() {
-        for text in ["", "a", "1,", "1-b", "-1", "3-1", "0:2"] {
-            assert_eq!(
-                select(text),
-                Err(SelectionError::Malformed(text.to_owned())),
-                "{text}"
-            );
+    fn invalid_selections_are_explained() {
+        for (numbering, texts, hint) in [
+            (Ids, &["", "a", "1,", "1-b", "-1", "3-1"][..], "write ids"),
+            (Ids, &["4", "4-6"], "nodes lists them"),
+            (Ids, &["0", "2,0", "0:2", "1:3", ":"], "--zero-based"),
+            (
+                ZeroBased,
+                &["", "1-3", "1:b", "2:2", "5:"],
+                "write positions",
+            ),
+            (ZeroBased, &["4", "1:6"], "nodes lists them"),
+        ] {
+            for text in texts {
+                let error = select(numbering, text).unwrap_err().to_string();
+                assert!(error.contains(hint), "{text}: {error}");
+            }
         }
-        for text in ["0", "4", "4-6"] {
-            assert_eq!(
-                select(text),
-                Err(SelectionError::Unknown(text.to_owned())),
-                "{text}"
-            );
-        }
+        assert_eq!(
+            Ids.one("one", &[]),
+            Err(SelectionError::NotANumber("one".into()))
+        );
     }
 }

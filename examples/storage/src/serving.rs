@@ -43,6 +43,7 @@ pub(crate) async fn run(options: Serve, metrics: &Metrics) -> Result<(), Error> 
             let credentials = files.as_ref().map(MemberFiles::credentials).transpose()?;
             let members: Vec<_> = peers
                 .into_iter()
+                .flatten()
                 .map(|peer| (peer.id, peer.address))
                 .collect();
             let member = Member::start(id, &members, listen, cluster, credentials, metrics).await?;
@@ -50,7 +51,7 @@ pub(crate) async fn run(options: Serve, metrics: &Metrics) -> Result<(), Error> 
                 println!("member {id} is serving on {address}");
             }
             let events = tokio::spawn(member::print_events(member.connectivity()));
-            let renewed = files.map(|files| tokio::spawn(files.follow(member.system())));
+            let renewed = files.map(|files| tokio::spawn(files.reload(member.system())));
             stop.await;
             if let Some(renewed) = renewed {
                 renewed.abort();

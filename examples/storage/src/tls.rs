@@ -10,13 +10,13 @@ use gorums_runtime::{Credentials, System};
 use crate::certificates::Directory;
 
 /// How often a member looks for new certificates.
-const LOOK: Duration = Duration::from_millis(500);
+const RELOAD_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Why a directory of certificates cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TlsError {
     /// A file cannot be read.
-    #[error("cannot read {path}: {source}; `storage certificates` makes it")]
+    #[error("cannot read {path}: {source}; create it with `storage certificates`")]
     File {
         /// The file.
         path: PathBuf,
@@ -37,19 +37,19 @@ pub(crate) enum TlsError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Files {
     own: String,
-    authority: String,
+    ca: String,
 }
 
 impl Files {
     fn read(directory: &Directory, own: &Path) -> Result<Self, TlsError> {
         Ok(Self {
             own: read(own)?,
-            authority: read(&directory.authority())?,
+            ca: read(&directory.ca())?,
         })
     }
 
     fn credentials(&self, path: &Path) -> Result<Credentials, TlsError> {
-        let credentials = Credentials::from_pem(&self.own, &self.own, &self.authority);
+        let credentials = Credentials::from_pem(&self.own, &self.own, &self.ca);
         credentials.map_err(|source| TlsError::Credentials {
             path: path.to_owned(),
             source,
@@ -90,9 +90,9 @@ impl MemberFiles {
     }
 
     /// Gives `system` the certificates that replace those in the files, as long as this is polled.
-    pub(crate) async fn follow(mut self, system: System) {
+    pub(crate) async fn reload(mut self, system: System) {
         loop {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(RELOAD_INTERVAL).await;
             let path = self.path.display();
             match Files::read(&self.directory, &self.path) {
                 Ok(files) if files == self.used => {}
@@ -106,7 +106,7 @@ impl MemberFiles {
                     });
                     match replaced {
                         Ok(()) => println!("new connections use the new {path}"),
-                        Err(error) => eprintln!("storage: the old certificates stay: {error}"),
+                        Err(error) => eprintln!("storage: keeping the old certificates: {error}"),
                     }
                 }
                 Err(error) => eprintln!("storage: {error}"),

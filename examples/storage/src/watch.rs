@@ -23,7 +23,7 @@ struct State {
 }
 
 /// How many reports are remembered.
-const REMEMBERED: usize = 256;
+const MAX_SEEN_REPORTS: usize = 256;
 
 impl Watch {
     /// Serves the replicas' reports.
@@ -61,7 +61,7 @@ impl Watch {
         if state.seen.contains(written) {
             return false;
         }
-        if state.seen.len() == REMEMBERED {
+        if state.seen.len() == MAX_SEEN_REPORTS {
             state.seen.remove(0);
         }
         state.seen.push(written.clone());
@@ -107,11 +107,11 @@ mod tests {
     }
 
     #[test]
-    fn what_is_remembered_is_limited() {
+    fn seen_reports_are_bounded() {
         let watch = Watch::default();
         for seconds in 0..1000 {
             assert!(watch.is_first(&written("a", seconds)));
         }
-        assert_eq!(watch.state().seen.len(), REMEMBERED);
+        assert_eq!(watch.state().seen.len(), MAX_SEEN_REPORTS);
     }
 }

@@ -11,7 +11,7 @@ use crate::proto::WriteRequest;
 use crate::proto::watcher_gorums::WatcherConfiguration;
 
 /// How many keys one client may watch at a replica.
-const MOST_KEYS: usize = 1024;
+const MAX_KEYS_PER_CLIENT: usize = 1024;
 
 /// The clients of one replica that watch keys.
 #[derive(Debug)]
@@ -31,15 +31,15 @@ impl Watchers {
     /// Reports new values of `key` to the caller from now on.
     pub(crate) fn add(&self, ctx: &Context, key: String) -> Result<(), Status> {
         let caller = ctx.caller().ok_or_else(|| {
-            Status::failed_precondition("the client accepts no calls, so it cannot watch")
+            Status::failed_precondition("watch requires a client that accepts reverse calls")
         })?;
         let connected = self.clients.connectivity().connected();
         let mut keys = self.keys();
         keys.retain(|id, _| connected.contains(id));
         let watched = keys.entry(caller.id()).or_default();
-        if watched.len() >= MOST_KEYS {
+        if watched.len() >= MAX_KEYS_PER_CLIENT {
             return Err(Status::resource_exhausted(format!(
-                "a client may watch {MOST_KEYS} keys"
+                "a client may watch at most {MAX_KEYS_PER_CLIENT} keys"
             )));
         }
         watched.insert(key);

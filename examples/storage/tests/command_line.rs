@@ -118,6 +118,57 @@ fn make_every_call(transport: &str) {
     replicas.iter_mut().for_each(Replica::kill);
 }
 
+/// The script and its output are from the tests of commit 1741eba.
+#[test]
+fn zero_based_flag_runs_old_scripts_unchanged() {
+    let replicas = [(); 3].map(|()| Replica::start());
+    let addresses = replicas.each_ref().map(|replica| replica.address.as_str());
+    let (first, joined) = (addresses[0], addresses.join(","));
+    let script = "rpc 0 write k 1\nrpc 0 read k\nrpc 1 read k\ncfg 1:3 read k\ncfg 0 read k\n\
+        ucast 0 k 2\nmcast k 3\ncfg 0,2 write k 4\nnodes\n";
+    let output = run(
+        &[
+            "client",
+            "--zero-based",
+            "--timeout",
+            "5000",
+            "--addrs",
+            &joined,
+        ],
+        script,
+    );
+    assert_eq!(text(&output.stderr), "");
+    let lines: Vec<&str> = text(&output.stdout).lines().collect();
+    assert_eq!(
+        lines[..8],
+        [
+            &format!("k = 1 (at {first})"),
+            "k = 1",
+            "k was never written",
+            "k was never written",
+            "k = 1",
+            &format!("sent to {first}: k = 2"),
+            "sent to 3 replicas: k = 3",
+            "k = 4 (2 of 2 replicas)",
+        ]
+    );
+    assert!(lines[8].starts_with(" 0 "), "{lines:?}");
+    assert_eq!(lines[8].find(first), Some(16));
+}
+
+#[test]
+fn errors_for_zero_based_commands_name_the_flag() {
+    let output = run(&[], "rpc 0 read k\nucast 0 k v\ncfg 0:2 read k\n");
+    let errors = text(&output.stderr);
+    assert_eq!(errors.matches("--zero-based").count(), 3, "{errors}");
+}
+
+#[test]
+fn script_may_have_a_byte_order_mark() {
+    let output = run(&[], "\u{feff}qc write a b\nqc read a\n");
+    assert_eq!(text(&output.stdout), "a = b (3 of 4 replicas)\na = b\n");
+}
+
 #[test]
 fn nodes_are_listed_in_aligned_columns() {
     let output = run(&["--replicas", "12"], "qc write k v\nnodes\n");
@@ -132,7 +183,7 @@ fn a_script_goes_on_after_a_bad_command_and_fails_in_the_end() {
     let output = run(&[], "reed k\nmcast k\nrpc 5 read k\nqc write k v\n");
     assert_eq!(
         text(&output.stderr),
-        "there is no command \"reed\"; help lists the commands\n\
+        "unknown command \"reed\"; help lists the commands\n\
          usage: mcast KEY VALUE\n\
          there is no replica 5; nodes lists them\n"
     );
@@ -167,7 +218,7 @@ fn with_one_of_three_replicas_killed_reads_and_writes_go_on_and_with_two_they_fa
     let errors: Vec<&str> = text(&output.stderr).lines().collect();
     assert_eq!(errors.len(), 2);
     for error in errors {
-        let lost = "1 of 3 replicas answers; 2 are needed: ";
+        let lost = "1 of 3 replicas reachable, 2 required: ";
         assert!(error.starts_with(lost), "{error}");
         assert!(
             error.contains("incomplete call (replies: 1, errors: 2)"),

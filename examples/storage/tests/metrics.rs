@@ -6,7 +6,7 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// How long it may take until something shows.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The program in a process of its own, which ends with the test.
 struct Process {
@@ -88,7 +88,7 @@ impl Process {
                 return;
             }
             assert!(
-                start.elapsed() < PATIENCE,
+                start.elapsed() < TIMEOUT,
                 "{metric} {labels:?} is {sum} in\n{}",
                 self.scrape()
             );

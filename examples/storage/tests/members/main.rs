@@ -19,7 +19,7 @@ use tempfile::TempDir;
 const PROGRAM: &str = env!("CARGO_BIN_EXE_storage");
 
 /// How long a test waits for what it expects.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Members 1, 2 and 3, which end with the test.
 struct Members {
@@ -170,7 +170,7 @@ impl Drop for Members {
 fn eventually(mut condition: impl FnMut() -> bool, what: impl std::fmt::Display) {
     let start = Instant::now();
     while !condition() {
-        assert!(start.elapsed() < PATIENCE, "waited in vain for {what}");
+        assert!(start.elapsed() < TIMEOUT, "waited in vain for {what}");
     }
 }
 

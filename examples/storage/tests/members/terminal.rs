@@ -5,7 +5,7 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-use super::{Members, PATIENCE, PROGRAM, UP};
+use super::{Members, PROGRAM, TIMEOUT, UP};
 
 /// A client in a terminal, which the program `script` makes.
 struct Terminal {
@@ -68,7 +68,7 @@ impl Terminal {
     }
 
     fn prints(&mut self, text: &str) {
-        let printed = self.prints_within(PATIENCE, text);
+        let printed = self.prints_within(TIMEOUT, text);
         assert!(printed, "{text:?} is not in {:?}", self.shown);
     }
 }
@@ -81,7 +81,7 @@ impl Drop for Terminal {
 }
 
 #[test]
-fn a_person_is_not_disturbed_while_typing_hears_of_lost_replicas_and_can_interrupt() {
+fn prompt_preserves_typing_reports_disconnects_and_handles_ctrl_c() {
     let mut members = Members::new();
     for id in [1, 2, 3] {
         members.start(id);
@@ -101,16 +101,16 @@ fn a_person_is_not_disturbed_while_typing_hears_of_lost_replicas_and_can_interru
     terminal.prints("k = new\r\n");
 
     members.kill(2);
-    terminal.prints("replica 2 is lost");
+    terminal.prints("replica 2 disconnected");
     members.signal(3, "-STOP");
-    terminal.prints("replica 3 is lost");
+    terminal.prints("replica 3 disconnected");
     terminal.types("qc read k\r");
-    terminal.prints("1 of 3 replicas answers; 2 are needed");
+    terminal.prints("1 of 3 replicas reachable, 2 required");
     members.signal(3, "-CONT");
-    terminal.prints("replica 3 is back");
+    terminal.prints("replica 3 reconnected");
 
     members.start(2);
-    terminal.prints("replica 2 is back");
+    terminal.prints("replica 2 reconnected");
     members.signal(2, "-STOP");
     members.signal(3, "-STOP");
     terminal.types("rpc 2 read k\r");

@@ -8,7 +8,7 @@ use gorums_runtime::tonic::metadata::MetadataMap;
 use gorums_runtime::{Credentials, Manager, NodeId};
 use tempfile::TempDir;
 
-use super::{Members, PATIENCE, PROGRAM, UP, eventually, text};
+use super::{Members, PROGRAM, TIMEOUT, UP, eventually, text};
 
 /// Files for what member `id` prints.
 pub(super) fn outputs(directory: &TempDir, id: usize) -> (Stdio, Stdio) {
@@ -112,7 +112,7 @@ fn a_member_with_the_certificate_of_another_is_refused_and_logged_with_both_ids(
                 }
             }
         };
-        tokio::time::timeout(PATIENCE, failure).await
+        tokio::time::timeout(TIMEOUT, failure).await
     });
     let refused = refused.ok().flatten().expect("a refusal");
     let why = "the certificate proves node 3, not node 2";
@@ -127,7 +127,11 @@ fn a_member_with_the_certificate_of_another_is_refused_and_logged_with_both_ids(
 
     let files = members.directory().path();
     fs::write(files.join("node-2.pem"), certificate).expect("a writable directory");
-    let kept = || members.file("err-2").contains("the old certificates stay");
+    let kept = || {
+        members
+            .file("err-2")
+            .contains("keeping the old certificates")
+    };
     eventually(kept, "an error at the member itself");
     members.kill(2);
     members.start(2);
@@ -150,5 +154,8 @@ fn a_client_without_certificates_is_told_how_to_make_some() {
     assert_eq!(output.status.code(), Some(1));
     let error = text(output.stderr);
     assert!(error.contains("client.pem"), "{error}");
-    assert!(error.contains("`storage certificates` makes it"), "{error}");
+    assert!(
+        error.contains("create it with `storage certificates`"),
+        "{error}"
+    );
 }
