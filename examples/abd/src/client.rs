@@ -46,9 +46,7 @@ pub enum ClientError {
     #[error(transparent)]
     Call(#[from] QuorumCallError),
     /// The greatest tag that there can be is in use.
-    #[error(
-        "the register {key:?} cannot be written any more: a replica has the greatest possible tag for it"
-    )]
+    #[error("the register {key:?} can no longer be written: its tag has reached the maximum")]
     NoGreaterTag {
         /// The register.
         key: String,

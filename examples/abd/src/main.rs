@@ -13,15 +13,15 @@ use harness::serve::Protocol;
 const PROTOCOL: Protocol = Protocol {
     name: "abd",
     has_founders: false,
-    replacement: "stop the clients, read every register with a client whose --peers are the other members, and start a member \
-                  with a new id, which replaces this one in the --peers of all clients",
+    replacement: "stop all clients, read every register with a client whose --peers are the other members, and then \
+                  replace this member in every --peers list with one that has a new id",
 };
 
 /// Replicated atomic registers: the multi-writer algorithm of Attiya, Bar-Noy and Dolev.
 ///
-/// Without a subcommand, starts replicas in this process, on free ports, with their state in memory, and a client of them.
-/// The client reads commands from the terminal, or a script from standard input; `help` lists the commands. After a script,
-/// the exit code is 1 if one of its commands failed.
+/// Without a subcommand, starts in-memory replicas on free ports and connects a client to them. The client reads commands
+/// from the terminal, or a script from standard input; `help` lists the commands. The exit code is 1 if a command in a
+/// script failed.
 #[derive(Debug, Parser)]
 #[command(name = "abd", version)]
 struct Args {

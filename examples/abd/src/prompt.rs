@@ -16,9 +16,9 @@ const COMMANDS: [(&str, &str); 4] = [
     ("read KEY", "print the value of a register"),
     (
         "write KEY VALUE",
-        "give a register a value; quote what contains spaces",
+        "write a register; quote arguments that contain spaces",
     ),
-    ("quorums", "print the quorums of reads and writes"),
+    ("quorums", "print the read and write quorums"),
     ("help", "print this list"),
 ];
 

@@ -39,10 +39,10 @@ pub enum ReplicaError {
     #[error(transparent)]
     Disk(#[from] DiskError),
     /// A key is not text.
-    #[error("a key is not text: {0}")]
+    #[error("a stored key is not UTF-8: {0}")]
     Key(#[from] std::string::FromUtf8Error),
     /// A value is not one that a replica has written.
-    #[error("a value is broken: {0}")]
+    #[error("cannot decode a stored value: {0}")]
     Value(#[from] DecodeError),
 }
 

@@ -9,11 +9,11 @@ use gorums_runtime::CallOptions;
 ///
 /// Starts the replicas in this process, on free ports. Then writes each value and reads it back. The exit code is 1
 /// when a call fails, and 2 when the arguments are wrong. If too many replicas lie, reads fail; with --masking they may
-/// return the lie.
+/// return a forged value.
 #[derive(Debug, Parser)]
 #[command(name = "byzantine", version)]
 pub(crate) struct Args {
-    /// Do not sign states: a read believes what more replicas report than may lie
+    /// Use masking quorums instead of signatures: with f tolerated liars, a read needs f + 1 matching replies
     #[arg(long)]
     pub(crate) masking: bool,
 
@@ -32,7 +32,7 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) liars: u32,
 
-    /// Deadline of a read or a write, in milliseconds
+    /// Timeout of each read and write, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 2000, value_parser = clap::value_parser!(u64).range(1..))]
     timeout: u64,
 

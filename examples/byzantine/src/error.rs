@@ -12,7 +12,7 @@ pub(crate) enum Error {
     #[error("cannot start the runtime: {0}")]
     Runtime(io::Error),
     /// There is no randomness for a key.
-    #[error("cannot make a key: {0}")]
+    #[error("cannot generate a signing key: {0}")]
     Key(#[from] getrandom::Error),
     /// There are too few replicas to tolerate a lying one.
     #[error(transparent)]

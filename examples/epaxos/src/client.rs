@@ -52,16 +52,16 @@ struct Session {
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// No replica has answered. The command may take effect all the same, now or later.
-    #[error("no replica has answered; the last error: {0}")]
+    #[error("no replica replied; last error: {0}")]
     NoAnswer(#[from] NodeError),
     /// There are no replicas.
     #[error("the configuration has no replicas")]
     NoReplicas,
     /// An answer has no meaning.
-    #[error("a replica has answered what it cannot: {0}")]
+    #[error("malformed reply: {0}")]
     Answer(#[from] Malformed),
     /// An answer does not fit the command.
-    #[error("a replica has answered {0:?}, which is no outcome of this command")]
+    #[error("the reply {0:?} does not match the command")]
     Outcome(Outcome),
 }
 

@@ -34,11 +34,11 @@ const PATIENCE: Duration = Duration::from_millis(20);
 /// Why a leader could not commit its instance.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Stopped {
-    #[error("ballot {0} is higher")]
+    #[error("preempted by ballot {0}")]
     Outbid(Ballot),
     #[error(transparent)]
     Refused(#[from] Refusal),
-    #[error("no majority has pre-accepted")]
+    #[error("PreAccept did not reach a majority")]
     NotPreAccepted,
     #[error(transparent)]
     Call(#[from] QuorumCallError),

@@ -12,15 +12,15 @@ use harness::serve::Protocol;
 const PROTOCOL: Protocol = Protocol {
     name: "epaxos",
     has_founders: true,
-    replacement: "let the others serve on without it; for a system that tolerates as many faults again, start a new one and put \
-                  there what this one has",
+    replacement: "run the cluster without this member; to restore full fault tolerance, start a new cluster and copy \
+                  the data to it",
 };
 
 /// A replicated map: Egalitarian Paxos, in which any replica can lead a command.
 ///
-/// Without a subcommand, starts replicas in this process, on free ports, with their state in memory, and a client of
-/// them. The client reads commands from the terminal, or a script from standard input; `help` lists the commands.
-/// After a script, the exit code is 1 if one of its commands failed.
+/// Without a subcommand, starts in-memory replicas on free ports and connects a client to them. The client reads commands
+/// from the terminal, or a script from standard input; `help` lists the commands. The exit code is 1 if a command in a
+/// script failed.
 #[derive(Debug, Parser)]
 #[command(name = "epaxos", version)]
 struct Args {

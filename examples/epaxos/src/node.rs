@@ -41,7 +41,7 @@ pub enum MemberError {
     #[error(transparent)]
     Disk(#[from] DiskError),
     /// Its state was not written by a replica.
-    #[error("a record on the disk cannot be used: {0}")]
+    #[error("invalid record on disk: {0}")]
     Record(#[from] Malformed),
 }
 

@@ -15,13 +15,10 @@ const COMMANDS: [(&str, &str); 5] = [
     ("get KEY", "print the value of a key"),
     (
         "put KEY VALUE",
-        "give a key a value; quote what contains spaces",
+        "set a key; quote arguments that contain spaces",
     ),
-    (
-        "swap KEY OLD NEW",
-        "give a key a new value if it has the old one",
-    ),
-    ("create KEY VALUE", "give a key a value if it has none"),
+    ("swap KEY OLD NEW", "set a key to NEW if its value is OLD"),
+    ("create KEY VALUE", "set a key if it has no value"),
     ("help", "print this list"),
 ];
 

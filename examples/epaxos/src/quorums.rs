@@ -18,7 +18,7 @@ pub struct EPaxosQuorums {
 
 /// There is no quorum system of so many replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("EPaxos has an odd number of replicas, from 3 on; there are {0}")]
+#[error("EPaxos needs an odd number of replicas, at least 3, but got {0}")]
 pub struct NotOdd(pub usize);
 
 impl EPaxosQuorums {

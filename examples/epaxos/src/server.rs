@@ -112,7 +112,7 @@ impl MapReplica for Member {
             // So that a simulation depends on its seed alone.
             biased;
             outcome = outcome => Ok(outcome.map_err(|_| stopped())?.into()),
-            () = ctx.cancelled() => Err(Status::cancelled("the client has given up")),
+            () = ctx.cancelled() => Err(Status::cancelled("the client cancelled the call")),
         }
     }
 }

@@ -5,7 +5,7 @@ use clap::{CommandFactory, Parser};
 
 use crate::grid::{Grid, Position};
 
-/// A register on a grid of replicas: reads take a row, writes take a column.
+/// A register on a grid of replicas: reads need a full row, and writes need a full column.
 ///
 /// Starts the replicas in this process, on free ports. Then writes each value and reads it back, and draws the grid
 /// after each call. The exit code is 1 when a call fails, and 2 when the arguments are wrong.
@@ -20,11 +20,11 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=16))]
     columns: u32,
 
-    /// A replica that is down, as row,column; may be repeated
+    /// Position of a replica to leave stopped; may be repeated
     #[arg(long, value_name = "ROW,COLUMN")]
     pub(crate) down: Vec<Position>,
 
-    /// Deadline of a read or a write, in milliseconds
+    /// Timeout of each read and write, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 2000, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) timeout: u64,
 

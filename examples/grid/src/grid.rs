@@ -76,7 +76,7 @@ impl fmt::Display for Position {
 
 /// The text is not a position.
 #[derive(Debug, thiserror::Error)]
-#[error("give a row and a column, as in 1,2")]
+#[error("expected a row and a column, as in 1,2")]
 pub(crate) struct NoPosition;
 
 impl FromStr for Position {

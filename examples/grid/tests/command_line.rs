@@ -123,7 +123,7 @@ fn bad_arguments_are_refused_with_the_reason() {
     );
     let output = run(&["--down", "1"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(text(&output.stderr).contains("give a row and a column, as in 1,2"));
+    assert!(text(&output.stderr).contains("expected a row and a column, as in 1,2"));
     for size in ["0", "17"] {
         assert_eq!(run(&["--rows", size]).status.code(), Some(2));
         assert_eq!(run(&["--columns", size]).status.code(), Some(2));

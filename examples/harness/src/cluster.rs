@@ -1,4 +1,4 @@
-//! The members of a system in this process, on free ports.
+//! An in-process cluster on free ports.
 
 use std::io;
 use std::net::TcpListener as Listener;
@@ -13,20 +13,20 @@ use tokio_stream::wrappers::TcpListenerStream;
 use crate::member::builder;
 use crate::peer::Peer;
 
-/// Members that serve until this is dropped.
+/// A set of members that serve until the value is dropped.
 #[derive(Debug)]
 pub struct Cluster {
     peers: Vec<Peer>,
     _running: Vec<RunningSystem>,
 }
 
-/// Why the members do not start.
+/// The error returned by [`Cluster::start`].
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
     /// A member cannot listen.
     #[error("cannot listen on a free port of 127.0.0.1: {0}")]
     Listen(#[from] io::Error),
-    /// A replica does not start.
+    /// A replica failed to start.
     #[error("cannot start a replica: {0}")]
     Replica(String),
     /// A member cannot serve.
@@ -35,7 +35,7 @@ pub enum ClusterError {
 }
 
 impl Cluster {
-    /// Starts the members 1 to `n`. `replica` makes the services of each from its system and a disk that is in memory.
+    /// Starts members 1 to `n`. `replica` builds each member's services from its system and an in-memory disk.
     ///
     /// # Errors
     ///
@@ -44,7 +44,7 @@ impl Cluster {
         n: u32,
         replica: impl Fn(&System, Disk) -> Result<S, E>,
     ) -> Result<Self, ClusterError> {
-        // All addresses are known before the first member starts.
+        // Bind first, because each member needs the addresses of all.
         let listeners = (1..=n).map(|_| Listener::bind("127.0.0.1:0"));
         let listeners = listeners.collect::<Result<Vec<_>, _>>()?;
         let peers = (1..).zip(&listeners).map(|(id, listener)| {
@@ -57,7 +57,7 @@ impl Cluster {
             listener.set_nonblocking(true)?;
             let connections = TcpListenerStream::new(TcpListener::from_std(listener)?);
             let connections = connections.inspect_ok(|connection| {
-                // Without it, small replies may be delayed.
+                // Nagle's algorithm would delay small replies.
                 let _ = connection.set_nodelay(true);
             });
             let members = peers.iter().map(|peer| (peer.id, &*peer.address));
@@ -73,7 +73,7 @@ impl Cluster {
         })
     }
 
-    /// The members.
+    /// Returns the members' ids and addresses.
     pub fn peers(&self) -> &[Peer] {
         &self.peers
     }

@@ -1,4 +1,4 @@
-//! What users of the examples' programs rely on: state on disk is kept, or its loss is noticed. For the tests of each.
+//! Durability checks for the examples' tests: state on disk survives, or its loss is detected.
 
 use std::error::Error;
 use std::fs;
@@ -14,31 +14,31 @@ use crate::peer;
 use crate::processes::Processes;
 use crate::run::run_in;
 
-/// How often a process is killed while it makes its file.
+/// The number of times that a process is killed while it creates its file.
 const KILLS: u32 = 20;
 
 const LOST: &str = "3.redb is not the latest state of member 3";
 
-/// A program that keeps state, and commands of its client.
+/// A program under test, and the client commands that exercise its state.
 #[derive(Clone, Copy, Debug)]
 pub struct Keeper<'a> {
-    /// The program.
+    /// The path of the executable.
     pub binary: &'a str,
-    /// Gives a register or key some other value than "hello again".
+    /// A command that writes a value other than "hello again".
     pub write: &'a str,
-    /// Prints this value.
+    /// A command that prints that value.
     pub read: &'a str,
 }
 
 type Outcome = Result<(), Box<dyn Error>>;
 
 impl Keeper<'_> {
-    /// Three members go on with files of format 1, packed in `packed`, where `read` finds "hello again". After that, they notice
-    /// whether one of them has lost its state.
+    /// Checks that three members resume from the format 1 files in `packed`, and detect lost state afterwards. In those
+    /// files, `read` must find "hello again".
     ///
     /// # Errors
     ///
-    /// If they do not.
+    /// Describes the step that failed.
     pub fn goes_on_with_format_1(&self, packed: &Path) -> Outcome {
         let dir = unpack(packed)?;
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
@@ -56,7 +56,7 @@ impl Keeper<'_> {
     ///
     /// # Errors
     ///
-    /// Fails if the check fails.
+    /// Describes the step that failed.
     pub fn opens_format_2(&self, packed: &Path) -> Outcome {
         let dir = unpack(packed)?;
         let file = |name: &str| dir.path().join(name);
@@ -77,7 +77,7 @@ impl Keeper<'_> {
     ///
     /// # Errors
     ///
-    /// Fails if the check fails.
+    /// Describes the step that failed.
     pub fn accepts_unknown_members(&self, packed: &Path) -> Outcome {
         let dir = unpack(packed)?;
         let mut members = Processes::on_sockets(self.binary, dir.path(), 5);
@@ -98,7 +98,7 @@ impl Keeper<'_> {
     ///
     /// # Errors
     ///
-    /// Fails if the check fails.
+    /// Describes the step that failed.
     pub fn accepts_a_member_declared_new(&self) -> Outcome {
         let dir = tempfile::tempdir()?;
         let file = dir.path().join("3.redb");
@@ -122,7 +122,7 @@ impl Keeper<'_> {
     ///
     /// # Errors
     ///
-    /// Fails if the check fails.
+    /// Describes the step that failed.
     pub fn forgets_a_rejected_start(&self) -> Outcome {
         let dir = tempfile::tempdir()?;
         let file = |name: &str| dir.path().join(name);
@@ -142,7 +142,7 @@ impl Keeper<'_> {
     ///
     /// # Errors
     ///
-    /// Fails if the check fails.
+    /// Describes the step that failed.
     pub fn reports_io_errors(&self, packed: &Path) -> Outcome {
         let dir = unpack(packed)?;
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
@@ -162,17 +162,17 @@ impl Keeper<'_> {
         Ok(members.restart(0)?)
     }
 
-    /// A member serves though it was killed while it made its file.
+    /// Checks that a member starts after being killed while it created its file.
     ///
     /// # Errors
     ///
-    /// If it does not.
+    /// Describes the step that failed.
     pub fn survives_a_kill_while_it_begins(&self) -> Outcome {
         for kill in 0..KILLS {
             let dir = tempfile::tempdir()?;
             let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
             let mut first = members.command(0, &[]).spawn()?;
-            // Half of them before it has its name.
+            // Alternate between killing after and before the file is renamed.
             let name = if kill % 2 == 0 { "1.redb" } else { "" };
             while !dir.path().join(name).exists() || fs::read_dir(dir.path())?.next().is_none() {
                 std::hint::spin_loop();
@@ -187,11 +187,12 @@ impl Keeper<'_> {
         Ok(())
     }
 
-    /// A member that comes back without what it had is refused, with a message that has `remedy`. The others go on.
+    /// Checks that a member with a missing, outdated or damaged file is rejected while the others keep serving. The
+    /// message for lost state must contain `remedy`.
     ///
     /// # Errors
     ///
-    /// If it is not.
+    /// Describes the step that failed.
     pub fn notices_lost_state(&self, remedy: &str) -> Outcome {
         let dir = tempfile::tempdir()?;
         let file = |name: &str| dir.path().join(name);
@@ -209,7 +210,7 @@ impl Keeper<'_> {
         fs::remove_file(file("3.redb"))?;
         contains_all(&members.refusal(2)?, &lost)?;
         fs::copy(file("old"), file("3.redb"))?;
-        // However often it is tried.
+        // Retrying must not erase the evidence.
         for _ in 0..3 {
             contains_all(&members.refusal(2)?, &lost)?;
         }
@@ -223,11 +224,11 @@ impl Keeper<'_> {
         self.client(dir.path(), &members, self.write, "")
     }
 
-    /// Runs a command in `dir`, which has to print `expected`.
+    /// Runs a client command in `dir`.
     ///
     /// # Errors
     ///
-    /// If it does not.
+    /// Fails if the command fails, or if its output lacks `expected`.
     pub fn client(
         &self,
         dir: &Path,
@@ -246,11 +247,11 @@ impl Keeper<'_> {
     }
 }
 
-/// A directory with the files of three members.
+/// Decompresses the files of three members into a temporary directory.
 ///
 /// # Errors
 ///
-/// Those of the operating system.
+/// Fails on an I/O error.
 pub fn unpack(packed: &Path) -> io::Result<TempDir> {
     let dir = tempfile::tempdir()?;
     for id in 1..=3 {

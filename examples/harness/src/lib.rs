@@ -1,9 +1,9 @@
-//! What the examples share.
+//! Shared code of the examples.
 //!
-//! | | |
+//! | Used by | Modules |
 //! |---|---|
-//! | the program | `program`, [`cluster`], [`member`], `serve`, [`peer`], [`prompt`], [`disk`], `store` |
-//! | its tests, which use `gorums_faults` | `workload`, `processes`, `keeping`, `run` |
+//! | programs | `program`, [`cluster`], [`member`], `serve`, [`peer`], [`prompt`] |
+//! | tests | `workload`, `processes`, `keeping`, `run` |
 
 pub mod cluster;
 #[cfg(all(feature = "testing", unix))]

@@ -1,14 +1,13 @@
-//! A process that is a member of a system.
+//! Connection settings and shutdown for members and their clients.
 
 use std::io;
 use std::time::Duration;
 
 use gorums_runtime::{Backoff, ManagerBuilder, System, SystemBuilder};
 
-/// How often the members say something to each other.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Sets up the member `id` of a system. It notices within three seconds if one of the others hangs.
+/// Returns a builder for member `id` of a system, with the settings of [`attentive`].
 pub fn builder<A: Into<String>>(
     id: u32,
     members: impl IntoIterator<Item = (u32, A)>,
@@ -16,7 +15,7 @@ pub fn builder<A: Into<String>>(
     System::builder(id, members).manager(attentive)
 }
 
-/// The manager notices within three seconds if a member hangs, and soon when it is back.
+/// Configures a manager to detect a hung member within three seconds, and to reconnect quickly.
 pub fn attentive(manager: ManagerBuilder) -> ManagerBuilder {
     let backoff = Backoff::new(Duration::from_millis(50), Duration::from_millis(500));
     manager
@@ -24,11 +23,11 @@ pub fn attentive(manager: ManagerBuilder) -> ManagerBuilder {
         .backoff(backoff)
 }
 
-/// Completes when the process is interrupted or terminated.
+/// Returns a future that completes on SIGINT or SIGTERM.
 ///
 /// # Errors
 ///
-/// If the process cannot wait for signals.
+/// Fails if the signal handler cannot be installed.
 pub fn told_to_end() -> io::Result<impl Future<Output = ()> + Send> {
     #[cfg(unix)]
     let mut terminated = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate())?;

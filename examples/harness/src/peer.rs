@@ -1,9 +1,9 @@
-//! Members on the command line.
+//! Helpers for the `--peers` argument.
 
 use gorums_runtime::{Manager, ManagerBuilder};
 pub use gorums_store::{Peer, PeerList};
 
-/// The peers as an argument of the command line: `1=127.0.0.1:4001,2=127.0.0.1:4002`.
+/// Formats peers as a `--peers` argument: `1=127.0.0.1:4001,2=127.0.0.1:4002`.
 pub fn argument(peers: &[Peer]) -> String {
     let peers = peers.iter();
     let peers: Vec<String> = peers
@@ -12,7 +12,7 @@ pub fn argument(peers: &[Peer]) -> String {
     peers.join(",")
 }
 
-/// The peers' ids, in order: `1,2`.
+/// Formats the peers' ids in ascending order: `1,2`.
 pub fn ids(peers: &[Peer]) -> String {
     let mut ids: Vec<u32> = peers.iter().map(|peer| peer.id).collect();
     ids.sort_unstable();
@@ -20,7 +20,7 @@ pub fn ids(peers: &[Peer]) -> String {
     ids.join(",")
 }
 
-/// Sets up a manager of the peers.
+/// Returns a manager builder with the peers as its nodes.
 pub fn manager(peers: &[Peer]) -> ManagerBuilder {
     let nodes = peers.iter().map(|peer| (peer.id, &*peer.address));
     Manager::builder().nodes(nodes)

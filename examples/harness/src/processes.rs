@@ -1,4 +1,4 @@
-//! Members as processes, which are killed and stopped as an operating system does it.
+//! Members in child processes that tests can kill and pause.
 
 use std::env;
 use std::io::{self, BufRead, BufReader};
@@ -14,10 +14,10 @@ use gorums_runtime::{Backoff, Manager};
 
 use crate::peer::{self, Peer};
 
-/// How long the members may take to serve all clients when no process is stopped or down any more.
+/// The time within which the members must serve all clients again after the last fault.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Members of one system, each a process that runs `BINARY serve`. They are killed when this is dropped.
+/// The members of one system, each running `BINARY serve`. Dropping the value kills them.
 #[derive(Debug)]
 pub struct Processes {
     binary: PathBuf,
@@ -32,20 +32,20 @@ impl Processes {
     ///
     /// # Errors
     ///
-    /// If a process does not start, or ends at once.
+    /// Fails if a process cannot be spawned, or exits before it serves.
     pub fn start(binary: impl Into<PathBuf>, dir: &Path, n: u32) -> io::Result<Self> {
         let mut processes = Self::new(binary, dir, n)?;
         processes.restart_all()?;
         Ok(processes)
     }
 
-    /// The members 1 to `n`, none of which runs yet.
+    /// Assigns free ports to members 1 to `n`, without starting them.
     ///
     /// # Errors
     ///
-    /// If there are no free ports.
+    /// Fails if there are no free ports.
     pub fn new(binary: impl Into<PathBuf>, dir: &Path, n: u32) -> io::Result<Self> {
-        // All ports are taken before the first is given back, so that they differ.
+        // Hold all listeners at once, so that their ports differ.
         let listeners = (1..=n).map(|_| TcpListener::bind("127.0.0.1:0"));
         let listeners = listeners.collect::<io::Result<Vec<_>>>()?;
         let peers = (1..).zip(&listeners).map(|(id, listener)| {
@@ -56,7 +56,7 @@ impl Processes {
         Ok(Self::of(peers, binary.into(), dir))
     }
 
-    /// The members 1 to `n` on Unix sockets in `dir`, none of which runs yet. Clients have to run in `dir`, too.
+    /// Assigns Unix sockets in `dir` to members 1 to `n`, without starting them. Clients must also run in `dir`.
     pub fn on_sockets(binary: impl Into<PathBuf>, dir: &Path, n: u32) -> Self {
         let peers = (1..=n).map(|id| {
             let address = format!("unix:{id}.sock");
@@ -77,17 +77,17 @@ impl Processes {
         processes
     }
 
-    /// The first `n` members, as processes that know of no others. They have the same state.
+    /// Returns the first `n` members with the same files, but with a `--peers` list that omits the rest.
     pub fn first(&self, n: usize) -> Self {
         Self::of(self.peers[..n].to_vec(), self.binary.clone(), &self.dir)
     }
 
-    /// Starts one more member on a free port, with more arguments, and waits until it serves. The others are not told. Returns
-    /// its place among [`peers`](Self::peers).
+    /// Starts an additional member on a free port with extra `arguments`, and waits until it serves. Returns its index
+    /// in [`peers`](Self::peers). The other members' lists do not change.
     ///
     /// # Errors
     ///
-    /// If the process does not start, or ends at once.
+    /// Fails if the process cannot be spawned, or exits before it serves.
     pub fn add(&mut self, arguments: &[&str]) -> io::Result<usize> {
         let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
         let at = self.peers.len();
@@ -99,35 +99,35 @@ impl Processes {
         Ok(at)
     }
 
-    /// The members.
+    /// Returns the members' ids and addresses.
     pub fn peers(&self) -> &[Peer] {
         &self.peers
     }
 
-    /// Kills the process of a member, by its place among [`peers`](Self::peers), with SIGKILL.
+    /// Sends SIGKILL to the member at index `at` of [`peers`](Self::peers).
     ///
     /// # Errors
     ///
-    /// Those of the operating system.
+    /// Fails if the signal cannot be sent.
     pub fn kill(&mut self, at: usize) -> io::Result<()> {
         self.processes[at].kill()
     }
 
-    /// Starts the process of a member that was killed, and waits until it serves.
+    /// Starts a member unless it is running, and waits until it serves.
     ///
     /// # Errors
     ///
-    /// If it does not start, or ends at once.
+    /// Fails if the process cannot be spawned, or exits before it serves.
     pub fn restart(&mut self, at: usize) -> io::Result<()> {
         self.processes[at].start()?;
         Ok(())
     }
 
-    /// Starts the process of a member that was killed, and waits until it ends by itself. Returns what it says.
+    /// Starts a member that is expected to exit at startup, and returns its standard error.
     ///
     /// # Errors
     ///
-    /// If it serves, or does not start.
+    /// Fails if the process cannot be spawned, or if it serves.
     pub fn refusal(&mut self, at: usize) -> io::Result<String> {
         let mut child = self.command(at, &[]).stderr(Stdio::piped()).spawn()?;
         let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
@@ -158,12 +158,12 @@ impl Processes {
         command
     }
 
-    /// Lets clients act while processes are killed and stopped, for as many seconds as the environment variable `SECONDS` says,
-    /// or else `seconds`. Then all processes run, and have to serve them again.
+    /// Runs `clients` for `seconds` while processes are killed and paused, and then checks that the system recovers.
+    /// The environment variable `SECONDS` overrides the duration.
     ///
     /// # Errors
     ///
-    /// Those of [`Clients::run`].
+    /// See [`Clients::run`].
     pub async fn trial<C: Client>(
         &mut self,
         seconds: u64,
@@ -187,17 +187,17 @@ impl Processes {
         Ok(())
     }
 
-    /// Starts all members that do not run, and waits until they serve.
+    /// Starts all members that are not running, and waits until they serve.
     ///
     /// # Errors
     ///
-    /// If one does not start, or ends at once.
+    /// Fails if a process cannot be spawned, or exits before it serves.
     pub fn restart_all(&mut self) -> io::Result<()> {
         (0..self.peers.len()).try_for_each(|at| self.restart(at))
     }
 }
 
-/// A manager of all members, which finds them soon after they have started.
+/// Creates a manager that reconnects quickly to restarted members.
 async fn client(peers: &[Peer]) -> Result<Manager, ManagerError> {
     let backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(200));
     peer::manager(peers).backoff(backoff).connect_lazy().await

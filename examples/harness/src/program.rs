@@ -17,26 +17,24 @@ use crate::peer::{self, Peer, PeerList};
 use crate::prompt::PromptError;
 use crate::serve::{Origin, Protocol, Serve, ServeError};
 
-/// What a program runs: a cluster in this process with a client, one replica, or a client.
+/// Arguments that select an in-process cluster with a client, a single replica, or a client alone.
 #[derive(Debug, clap::Args)]
 pub struct Program {
-    /// Number of replicas to start without a subcommand
+    /// Number of replicas to start if no subcommand is given
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=64))]
     replicas: u32,
 
-    /// Deadline of each of the client's calls, in milliseconds
+    /// Timeout of each client call, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 2000, global = true, value_parser = clap::value_parser!(u64).range(1..))]
     timeout: u64,
 
-    /// What to run
     #[command(subcommand)]
     mode: Option<Mode>,
 }
 
-/// What to run.
 #[derive(Debug, Subcommand)]
 enum Mode {
-    /// Run one replica until it is interrupted, with its state on disk
+    /// Run one replica with its state on disk, until it is interrupted
     Serve {
         #[command(flatten)]
         serve: Serve,
@@ -45,27 +43,27 @@ enum Mode {
         #[arg(long)]
         new: bool,
     },
-    /// Run a client of running replicas
+    /// Connect a client to running replicas
     Client {
-        /// The replicas' ids and addresses, separated by commas
+        /// Comma-separated ids and addresses of the replicas
         #[arg(long, value_name = "ID=HOST:PORT,...", required = true)]
         peers: Vec<PeerList>,
     },
 }
 
-/// Why a program fails.
+/// An error that ends a program.
 #[derive(Debug, thiserror::Error)]
 pub enum ProgramError {
-    /// The async runtime does not start.
+    /// The async runtime failed to start.
     #[error("cannot start the runtime: {0}")]
     Runtime(io::Error),
-    /// The replicas of this process do not start.
+    /// The in-process cluster failed to start.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
-    /// The replica does not start, or ends.
+    /// The replica failed.
     #[error(transparent)]
     Serve(#[from] ServeError),
-    /// The replicas' addresses are wrong.
+    /// The replicas' addresses are invalid.
     #[error(transparent)]
     Manager(#[from] ManagerError),
     /// Commands cannot be read.
@@ -74,8 +72,10 @@ pub enum ProgramError {
 }
 
 impl Program {
-    /// Runs the program to its end, and returns its exit code. `replica` makes the services of each replica from its system,
-    /// its disk, and how it came to the system. `client` runs the client's prompt, given a manager of all replicas and the deadline of calls.
+    /// Runs the program, and returns its exit code.
+    ///
+    /// `replica` builds the services of each replica. `client` runs the prompt, given a manager of all replicas and the
+    /// call timeout.
     pub fn run<S: Into<Router>, E: std::fmt::Display>(
         self,
         protocol: Protocol,

@@ -1,23 +1,23 @@
-//! Programs as their users run them.
+//! Runs an example's executable in a test.
 
 use std::io::{self, Write};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
-/// Runs a program with arguments and a script on its standard input, and waits until it ends.
+/// Runs a program with `script` on its standard input, and waits for it to exit.
 ///
 /// # Errors
 ///
-/// If it does not start, or ends before it has read the script.
+/// Fails if the program cannot be spawned, or exits before the script is written.
 pub fn run(binary: impl AsRef<Path>, arguments: &[&str], script: &str) -> io::Result<Output> {
     run_in(Path::new("."), binary, arguments, script)
 }
 
-/// Like [`run`], in another directory.
+/// Like [`run`], but with `dir` as the working directory.
 ///
 /// # Errors
 ///
-/// If it does not start, or ends before it has read the script.
+/// See [`run`].
 pub fn run_in(
     dir: &Path,
     binary: impl AsRef<Path>,

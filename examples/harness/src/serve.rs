@@ -1,4 +1,4 @@
-//! One member in this process, with its state on disk.
+//! The `serve` subcommand: one member with its state on disk.
 
 use std::io;
 use std::path::PathBuf;
@@ -14,7 +14,7 @@ use tracing_subscriber::prelude::*;
 use crate::member::{builder, told_to_end};
 use crate::peer::{self, Peer, PeerList};
 
-/// The command line of a member.
+/// The arguments of `serve`.
 #[derive(Clone, Debug)]
 pub struct Serve {
     /// This member's id.
@@ -78,60 +78,59 @@ impl ServeArgs {
     }
 }
 
-/// What kind of system the members make.
+/// The properties of a protocol that the store needs.
 #[derive(Clone, Copy, Debug)]
 pub struct Protocol {
-    /// Its name.
+    /// The protocol's name, which is stored in each file.
     pub name: &'static str,
-    /// Whether its quorums are made of the members with which it began. Then these are stored, and later lists give their
-    /// addresses only.
+    /// Whether quorums depend on the initial members. If so, the first `--peers` list is stored, and later lists only
+    /// update addresses.
     pub has_founders: bool,
-    /// What to do about a member that has lost its state.
+    /// Instructions for replacing a member that has lost its state.
     pub replacement: &'static str,
 }
 
-/// How a member came to its system.
+/// The way in which a member entered its system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// The system began with it.
+    /// The member is one of the initial members.
     Founder,
-    /// It was started with a system that exists, or its protocol does not mind.
+    /// The member joined later, or the protocol has no founders.
     Joiner,
 }
 
-/// Why a member does not start, or ends.
+/// An error that stops a member.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
-    /// The directory cannot be made.
+    /// The directory cannot be created.
     #[error("cannot create the directory {}: {source}", path.display())]
     Directory {
         /// The directory.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
     /// The state on disk cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The state on disk does not make sense.
+    /// The replica rejected the stored state.
     #[error("cannot load the state in {}: {reason}; check that no other program uses this directory", path.display())]
     State {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The replica's error message.
         reason: String,
     },
     /// The member cannot listen or serve.
     #[error(transparent)]
     System(#[from] SystemError),
-    /// The process cannot be told to end.
+    /// The signal handlers cannot be installed.
     #[error("cannot install signal handlers: {0}")]
     Signals(io::Error),
 }
 
 impl Serve {
-    /// Serves until the process is interrupted or terminated. `replica` makes the services from the system, the disk, and how the
-    /// member came to the system.
+    /// Serves until SIGINT or SIGTERM. `replica` builds the member's services.
     ///
     /// # Errors
     ///
@@ -201,7 +200,7 @@ impl Serve {
     }
 }
 
-/// The founders of a system, at the addresses that they have now.
+/// Updates the founders' addresses from the `--peers` list.
 fn with_current_addresses(mut founders: Vec<Peer>, given: &[Peer]) -> Vec<Peer> {
     let ids = peer::ids(&founders);
     if ids != peer::ids(given) {

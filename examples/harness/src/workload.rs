@@ -4,31 +4,31 @@ use gorums_faults::models::registers::{self, Registers};
 use gorums_faults::{Clients, Rng};
 use gorums_runtime::Manager;
 
-/// An operation on a register. Each write has a value of its own, so that a read tells which write it saw.
+/// An operation on a register. Written values are unique, so a read identifies the write that it saw.
 pub type Operation = registers::Operation<u32, u64>;
 
-/// What an operation returns. A register that was never written has the value 0.
+/// The result of an operation. A register that was never written has the value 0.
 pub type Outcome = registers::Outcome<u64>;
 
 /// A client of replicated registers.
 pub trait Client: 'static {
-    /// Performs an operation. `None` if nobody knows whether it has taken effect, after a time-out for instance.
+    /// Performs an operation. Returns `None` if its outcome is unknown, for example after a timeout.
     fn perform(&self, operation: Operation) -> impl Future<Output = Option<Outcome>>;
 }
 
-/// What a number of clients do.
+/// The parameters of a random workload.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload {
-    /// How many clients there are.
+    /// The number of clients.
     pub clients: u32,
-    /// How many registers they use.
+    /// The number of registers.
     pub keys: u32,
-    /// Whether they compare and swap, besides reading and writing.
+    /// Whether clients also use compare-and-swap.
     pub swaps: bool,
 }
 
 impl Default for Workload {
-    /// 4 clients of 2 registers, without compare-and-swap.
+    /// Returns 4 clients and 2 registers, without compare-and-swap.
     fn default() -> Self {
         Self {
             clients: 4,
@@ -39,7 +39,7 @@ impl Default for Workload {
 }
 
 impl Workload {
-    /// The clients, which `client` makes of their managers. What they see has to be linearizable.
+    /// Returns clients whose history is checked for linearizability. `client` builds each from its manager.
     pub fn clients<C: Client>(
         self,
         client: impl Fn(Manager) -> C + 'static,
@@ -57,7 +57,7 @@ impl Workload {
 struct User<C> {
     client: C,
     workload: Workload,
-    /// What it read last from each register.
+    /// The last value read from each register.
     seen: Vec<u64>,
 }
 

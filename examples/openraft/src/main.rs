@@ -21,9 +21,8 @@ use tokio::runtime::Runtime;
 
 /// openraft's key-value store on node streams.
 ///
-/// Starts members in this process, on free ports, with their state in memory. Reads commands from the terminal, or a script from
-/// standard input, each of which goes to a member chosen at random; `help` lists the commands. After a script, the exit code is 1 if
-/// one of its commands failed.
+/// Starts in-memory members on free ports. Reads commands from the terminal, or a script from standard input, and sends
+/// each to a random member; `help` lists the commands. The exit code is 1 if a command in a script failed.
 #[derive(Debug, Parser)]
 #[command(name = "openraft-kv", version)]
 struct Args {
@@ -39,7 +38,7 @@ const COMMANDS: [(&str, &str); 3] = [
     ("get KEY", "print the value of a key"),
     (
         "put KEY VALUE",
-        "give a key a value; quote what contains spaces",
+        "set a key; quote arguments that contain spaces",
     ),
     ("help", "print this list"),
 ];

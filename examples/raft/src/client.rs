@@ -52,13 +52,13 @@ pub enum ClientError {
     },
     /// The session has ended because there were too many others. The command may have taken effect. The next one begins
     /// a new session.
-    #[error("the client's session has expired; whether the command took effect is not known")]
+    #[error("the client's session has expired; the command may or may not have taken effect")]
     SessionExpired,
     /// Another change of the members is not complete.
-    #[error("another change of the members is under way; try again later")]
+    #[error("another membership change is in progress; try again later")]
     ChangeUnderWay,
     /// The new members cannot be.
-    #[error("these cannot be the members: {0}")]
+    #[error("invalid membership: {0}")]
     Members(#[from] ManagerError),
     /// The server does not accept the request.
     #[error("the server refused the request: {0:?}")]

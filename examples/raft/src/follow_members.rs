@@ -43,7 +43,7 @@ impl MemberFollower {
             }
         }
         if let Err(error) = self.system.set_members(next) {
-            eprintln!("the members stay as they are: {error}");
+            eprintln!("cannot update the connections to the members: {error}");
         }
     }
 }

@@ -11,16 +11,16 @@ use raft::Replica;
 
 /// A key-value map replicated by Raft.
 ///
-/// Without a subcommand, starts servers in this process, on free ports, with their state in memory, and a client of them.
-/// The client reads commands from the terminal, or a script from standard input; `help` lists the commands. After a script,
-/// the exit code is 1 if one of its commands failed.
+/// Without a subcommand, starts in-memory servers on free ports and connects a client to them. The client reads commands
+/// from the terminal, or a script from standard input; `help` lists the commands. The exit code is 1 if a command in a
+/// script failed.
 #[derive(Debug, Parser)]
 #[command(name = "raft", version)]
 struct Args {
     #[command(flatten)]
     program: Program,
 
-    /// With serve: this server is no member of the cluster until the command `members` of a client makes it one
+    /// With serve: wait to be added to an existing cluster by the `members` command
     #[arg(long, global = true)]
     join: bool,
 }
@@ -30,8 +30,7 @@ fn main() -> ExitCode {
     let protocol = Protocol {
         name: "raft",
         has_founders: !join,
-        replacement: "start a server with a new id and --join, and give a client the command members with all ids, that one in place \
-                      of this one",
+        replacement: "start a server with a new id and --join, and use the `members` command to replace this server with it",
     };
     let replica = |system: &_, disk, origin| {
         let replica = match origin {

@@ -15,18 +15,18 @@ const COMMANDS: [(&str, &str); 7] = [
     ("get KEY", "print the value of a key"),
     (
         "put KEY VALUE",
-        "give a key a value; quote what contains spaces",
+        "set a key; quote arguments that contain spaces",
     ),
     (
         "cas KEY OLD NEW",
-        "replace a value if it is OLD; '' is no value",
+        "set a key to NEW if its value is OLD; '' matches a missing key",
     ),
     ("remove KEY", "remove a key"),
     (
         "members ID=HOST:PORT ...",
-        "change the members; the address may be left out where the client knows it",
+        "set the cluster's members; an ID alone is enough for a server in --peers",
     ),
-    ("status", "print what each server knows of itself"),
+    ("status", "print each server's role, term and log position"),
     ("help", "print this list"),
 ];
 
@@ -37,7 +37,7 @@ enum Failure {
     Command(#[from] CommandError),
     #[error(transparent)]
     Client(#[from] ClientError),
-    #[error("{0:?} is not ID=HOST:PORT, or the ID of a server that the client knows")]
+    #[error("{0:?} is neither ID=HOST:PORT nor the id of a known server")]
     Member(String),
     #[error(transparent)]
     Output(#[from] io::Error),

@@ -73,7 +73,7 @@ pub struct Stored {
 #[derive(Debug, thiserror::Error)]
 pub enum StoredError {
     /// An entry is missing.
-    #[error("the log on disk has the entry {found} where {expected} is expected")]
+    #[error("the log on disk has entry {found} in place of entry {expected}")]
     Gap {
         /// What should be there.
         expected: u64,
@@ -81,10 +81,10 @@ pub enum StoredError {
         found: u64,
     },
     /// Neither the log nor a snapshot has the entries.
-    #[error("the log on disk begins after {0}, and no snapshot reaches so far")]
+    #[error("the log on disk starts after entry {0}, which no snapshot covers")]
     NoSnapshot(u64),
     /// The snapshot cannot be decoded.
-    #[error("the snapshot on disk is broken: {0}")]
+    #[error("cannot decode the stored snapshot: {0}")]
     Snapshot(#[from] DecodeError),
 }
 
@@ -92,16 +92,16 @@ pub enum StoredError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
     /// Another server claims to lead in the term of this leader.
-    #[error("{0} claims to lead in a term in which this server leads")]
+    #[error("{0} claims leadership of a term that this server leads")]
     TwoLeaders(NodeId),
     /// The indices or terms of the entries do not rise as they should.
     #[error("the entries are not in order")]
     EntriesOutOfOrder,
     /// A committed entry would be replaced.
-    #[error("the entry {0} is committed here with another term")]
+    #[error("entry {0} is already committed with a different term")]
     CommittedConflict(u64),
     /// A snapshot cannot be decoded.
-    #[error("the snapshot is broken: {0}")]
+    #[error("cannot decode the snapshot: {0}")]
     Snapshot(#[from] DecodeError),
 }
 

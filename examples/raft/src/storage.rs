@@ -21,7 +21,7 @@ pub enum StorageError {
     #[error(transparent)]
     Disk(#[from] DiskError),
     /// A record cannot be decoded.
-    #[error("the record {key:?} is broken: {source}")]
+    #[error("cannot decode record {key:?}: {source}")]
     Record {
         /// Its key.
         key: String,
@@ -29,7 +29,7 @@ pub enum StorageError {
         source: DecodeError,
     },
     /// A record is none that a server writes.
-    #[error("the record {0:?} is not one of Raft's")]
+    #[error("{0:?} is not a Raft record")]
     Unknown(String),
 }
 

@@ -44,7 +44,7 @@ pub struct Network {
 #[derive(Debug, thiserror::Error)]
 pub enum NetworkError {
     /// The manager does not have the nodes of the configuration.
-    #[error("the configuration cannot be called: {0}; give the client the addresses of all nodes")]
+    #[error("cannot call the configuration: {0}; give the client the addresses of all nodes")]
     Nodes(#[from] ConfigurationError),
     /// There was no quorum in time.
     #[error(transparent)]

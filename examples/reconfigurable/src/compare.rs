@@ -43,7 +43,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Why there is no comparison.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CompareError {
-    #[error("give from 1 to {MOST} concurrent changes")]
+    #[error("the number of concurrent changes must be from 1 to {MOST}")]
     Changes,
     #[error(transparent)]
     Cluster(#[from] ClusterError),

@@ -16,25 +16,25 @@ use prompt::Choice;
 const PROTOCOL: Protocol = Protocol {
     name: "reconfigurable",
     has_founders: false,
-    replacement: "start a node with a new id, and give a client the command change with +ID for that one and -ID for this one",
+    replacement: "start a node with a new id, and replace this node with the command `change +NEW -OLD`",
 };
 
-/// An atomic register whose replicas change while it is used: RAMBO, DynaStore, SpSnStore and SmartMerge.
+/// An atomic register with online reconfiguration: RAMBO, DynaStore, SpSnStore and SmartMerge.
 ///
-/// Without a subcommand, starts nodes in this process, on free ports, with their state in memory, and a client of them. The client
-/// reads commands from the terminal, or a script from standard input; `help` lists the commands. After a script, the exit code is
-/// 1 if one of its commands failed.
+/// Without a subcommand, starts in-memory nodes on free ports and connects a client to them. The client reads commands
+/// from the terminal, or a script from standard input; `help` lists the commands. The exit code is 1 if a command in a
+/// script failed.
 #[derive(Debug, Parser)]
 #[command(name = "reconfigurable", version)]
 struct Args {
     #[command(flatten)]
     program: Program,
 
-    /// The algorithm of the client; each has a register of its own
+    /// Algorithm that the client uses; each algorithm has a separate register
     #[arg(long, value_enum, default_value_t = Choice::SmartMerge, global = true)]
     algorithm: Choice,
 
-    /// How many nodes are replicas at first: those with the smallest ids
+    /// Number of initial replicas, taken from the nodes with the smallest ids
     #[arg(long, value_name = "N", default_value_t = 3, global = true, value_parser = clap::value_parser!(u32).range(1..))]
     initial: u32,
 }

@@ -18,15 +18,15 @@ const COMMANDS: [(&str, &str); 7] = [
     ("read", "print the value of the register"),
     (
         "write VALUE",
-        "give the register a value; quote what contains spaces",
+        "write the register; quote a value that contains spaces",
     ),
     (
         "change +ID -ID ...",
-        "add and remove replicas; what is removed never comes back",
+        "add and remove replicas; a removed id cannot be added again",
     ),
     (
         "tolerate EPOCH FAULTS",
-        "let quorums tolerate some faults; the greatest epoch holds",
+        "set the number of faults that quorums tolerate; the highest epoch wins",
     ),
     (
         "configuration",
@@ -34,7 +34,7 @@ const COMMANDS: [(&str, &str); 7] = [
     ),
     (
         "compare K",
-        "run K concurrent changes with each algorithm on nodes of their own, and print what they cost",
+        "run K concurrent changes with each algorithm on a separate cluster, and print their cost",
     ),
     ("help", "print this list"),
 ];
@@ -71,9 +71,9 @@ enum Failure {
     Command(#[from] CommandError),
     #[error(transparent)]
     Operation(#[from] OperationError<NetworkError>),
-    #[error("{0:?} is no change; write +4 to add node 4, and -4 to remove it")]
+    #[error("{0:?} is not a change; write +4 to add node 4, and -4 to remove it")]
     Change(String),
-    #[error("{0:?} is no number")]
+    #[error("{0:?} is not a number")]
     Number(String),
     #[error(transparent)]
     Compare(#[from] CompareError),

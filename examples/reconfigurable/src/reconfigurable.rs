@@ -82,15 +82,15 @@ pub enum Operation {
 pub enum OperationError<E> {
     /// The replicas could not be reached in time. If all replicas that the client knows of were removed and stopped, give it a
     /// newer configuration.
-    #[error("{0}; the client knows the configuration {1}")]
+    #[error("{0}; the latest known configuration is {1}")]
     Access(E, Blueprint),
     /// With this change there would be no replicas, for all that has been proposed.
-    #[error("the changes that were proposed leave no replicas; add some, and remove fewer")]
+    #[error("the proposed changes leave no replicas; add more or remove fewer")]
     NoReplicas(#[source] QuorumError),
     /// The change has ids that are repeated, unsorted or 0, or is too large.
-    #[error("the change is not valid; make it with Blueprint::change, of ids from 1 on")]
+    #[error("invalid change; build it with Blueprint::change, using ids of at least 1")]
     NotNormal,
     /// The greatest tag that there can be is in use.
-    #[error("the register cannot be written any more: a replica has the greatest possible tag")]
+    #[error("the register can no longer be written: its tag has reached the maximum")]
     NoGreaterTag,
 }

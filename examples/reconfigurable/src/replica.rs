@@ -43,7 +43,7 @@ pub enum ReplicaError {
     #[error(transparent)]
     Disk(#[from] DiskError),
     /// A record is not one that a replica has written.
-    #[error("a record is broken: {0}")]
+    #[error("cannot decode a stored record: {0}")]
     Record(#[from] DecodeError),
 }
 

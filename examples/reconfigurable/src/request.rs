@@ -63,11 +63,9 @@ pub trait Reply: From<Known> + Clone + Send + Sync + 'static {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRequest {
     /// The configuration is missing or broken.
-    #[error(
-        "the request names no configuration in normal form; send one with at least one replica"
-    )]
+    #[error("the request needs a configuration in normal form with at least one replica")]
     NoConfiguration,
     /// A blueprint is broken.
-    #[error("a blueprint of the request is not in normal form; sort its ids, and give each once")]
+    #[error("a blueprint in the request is not in normal form; sort its ids and remove duplicates")]
     NotNormal,
 }

@@ -1,4 +1,4 @@
-//! Runs commands, and prints their answers.
+//! Runs commands and prints their results.
 
 use std::io::{self, Write};
 
@@ -16,7 +16,7 @@ use crate::proto::{ReadRequest, ReadResponse, WatchRequest, WriteRequest};
 use crate::quorum::newest;
 use crate::selection::{Numbering, SelectionError};
 
-/// Why a command failed.
+/// The error of a command.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
     #[error(transparent)]
@@ -31,7 +31,6 @@ pub(crate) enum Failure {
     Multicast(#[from] MulticastError),
     #[error("not written: {key} = {value}: the replicas have a newer value")]
     TooOld { key: String, value: String },
-    /// The answer cannot be printed.
     #[error(transparent)]
     Output(#[from] io::Error),
 }
@@ -45,7 +44,7 @@ impl prompt::Failure for Failure {
     }
 }
 
-/// Runs `command`, and writes the answer to `out`.
+/// Runs `command`, and writes its result to `out`.
 pub(crate) async fn answer(
     client: &Client,
     command: Command,
@@ -98,7 +97,7 @@ pub(crate) async fn answer(
     }
 }
 
-/// A quorum call, on the replicas of `storage`.
+/// Makes a quorum call on the replicas of `storage`.
 async fn quorum(storage: &Storage, call: Quorum, out: &mut impl Write) -> Result<(), Failure> {
     match call {
         Quorum::Read { key } => {
@@ -150,7 +149,7 @@ async fn watch(client: &Client, key: String, out: &mut impl Write) -> Result<(),
     )?)
 }
 
-/// A call to one replica.
+/// Calls one replica.
 async fn rpc(
     client: &Client,
     replica: &str,
@@ -180,7 +179,6 @@ fn name(client: &Client, replica: &Node) -> String {
     }
 }
 
-/// The result of a read, as text.
 fn format_read(key: &str, read: &ReadResponse) -> String {
     if read.ok {
         format!("{key} = {}", read.value)
@@ -190,7 +188,7 @@ fn format_read(key: &str, read: &ReadResponse) -> String {
 }
 
 impl Entry {
-    /// The request that writes it, with the current time.
+    /// Builds a write request with the current time as its timestamp.
     fn to_request(&self) -> WriteRequest {
         WriteRequest {
             key: self.key.clone(),
@@ -199,7 +197,7 @@ impl Entry {
         }
     }
 
-    /// An error unless the replicas accepted it as `new`.
+    /// Fails unless the replicas accepted the value as `new`.
     fn check(&self, new: bool) -> Result<(), Failure> {
         if new {
             return Ok(());
@@ -209,7 +207,6 @@ impl Entry {
     }
 }
 
-/// `key = value`
 impl std::fmt::Display for Entry {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} = {}", self.key, self.value)

@@ -8,27 +8,27 @@ use std::str::FromStr;
 use clap::{Parser, Subcommand, ValueEnum};
 use harness::peer::PeerList;
 
-/// A replicated set of registers, read and written with quorum calls.
+/// A replicated key-value store that demonstrates every type of call.
 ///
-/// Without a subcommand, starts replicas in this process, on free ports, and a client of them. The client reads
-/// commands from the terminal, or a script from standard input; `help` lists the commands. After a script, the exit
-/// code is 1 if one of its commands failed.
+/// Without a subcommand, starts in-process replicas on free ports and connects a client to them. The client reads
+/// commands from the terminal, or a script from standard input; `help` lists the commands. The exit code is 1 if a
+/// command in a script failed.
 #[derive(Debug, Parser)]
 #[command(name = "storage", version)]
 pub(crate) struct Args {
-    /// Number of replicas to start without a subcommand
+    /// Number of replicas to start if no subcommand is given
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=64))]
     pub(crate) replicas: u32,
 
-    /// Deadline of a read or a write, in milliseconds
+    /// Timeout of each read and write, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 2000, global = true, value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) timeout: u64,
 
-    /// Transport of the client's calls
+    /// Transport for the client's calls
     #[arg(long, value_enum, default_value_t = Transport::NodeStream, global = true)]
     pub(crate) transport: Transport,
 
-    /// Serve metrics to Prometheus on this address, at /metrics; port 0 takes a free one
+    /// Serve Prometheus metrics at /metrics on this address; port 0 picks a free port
     #[arg(long, value_name = "HOST:PORT", global = true)]
     pub(crate) metrics: Option<String>,
 
@@ -36,19 +36,17 @@ pub(crate) struct Args {
     #[arg(long, global = true)]
     pub(crate) zero_based: bool,
 
-    /// What to run
     #[command(subcommand)]
     pub(crate) mode: Option<Mode>,
 }
 
-/// What to run.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Mode {
-    /// Run one replica until it is interrupted: with --id and --peers as a member of a system, with --addr without peers
+    /// Run one replica until it is interrupted: as a cluster member (--id, --peers) or standalone (--addr)
     Serve(Serve),
-    /// Run a client of running replicas
+    /// Connect a client to running replicas
     Client {
-        /// The replicas' ids and addresses, separated by commas
+        /// Comma-separated ids and addresses of the replicas
         #[arg(
             long,
             value_name = "ID=HOST:PORT,...",
@@ -56,30 +54,30 @@ pub(crate) enum Mode {
         )]
         peers: Vec<PeerList>,
 
-        /// The replicas' addresses alone, which get the ids 1, 2 and so on
+        /// Comma-separated addresses of the replicas, which get the ids 1, 2 and so on
         #[arg(long, value_name = "HOST:PORT,...", conflicts_with = "peers")]
         addrs: Vec<List<String>>,
 
-        /// Use TLS, with the certificates in this directory; their hosts have to be those of the addresses
+        /// Use TLS with the certificates in this directory; they must be valid for the replicas' hosts
         #[arg(long, value_name = "DIR")]
         tls: Option<PathBuf>,
     },
-    /// Make certificates for trying out TLS: an authority, unless there is one, one for each member, one for clients
+    /// Create test certificates for each member and for clients, and a CA if there is none
     Certificates(Certificates),
 }
 
-/// Which certificates to make.
+/// The arguments of `certificates`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Certificates {
-    /// The directory to write them to; running members use the new ones of theirs for new connections
+    /// Output directory; running members reload their certificates from it for new connections
     #[arg(value_name = "DIR")]
     pub(crate) dir: PathBuf,
 
-    /// The ids of the members, separated by commas
+    /// Comma-separated ids of the members
     #[arg(long, value_name = "ID,...", required = true)]
     pub(crate) ids: Vec<List<NonZeroU32>>,
 
-    /// The hosts of the members' addresses, separated by commas; clients check them
+    /// Comma-separated host names and IP addresses that the members' certificates are valid for
     #[arg(
         long,
         value_name = "HOST,...",
@@ -88,40 +86,39 @@ pub(crate) struct Certificates {
     pub(crate) hosts: Vec<List<String>>,
 }
 
-/// How to run one replica.
+/// The arguments of `serve`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Serve {
-    /// The address to listen on, without peers; port 0 takes a free one
+    /// Listen on this address (or unix:PATH) as a standalone replica; port 0 picks a free port
     #[arg(long, value_name = "HOST:PORT", required_unless_present = "id", conflicts_with_all = ["id", "peers", "listen", "cluster", "tls"])]
     pub(crate) addr: Option<String>,
 
-    /// This member's id, from 1 on
+    /// This member's id, at least 1
     #[arg(long, value_name = "ID", requires = "peers", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) id: Option<u32>,
 
-    /// The ids and addresses of all members, this one included, separated by commas; they may start in any order
+    /// Comma-separated ids and addresses of all members, including this one; members may start in any order
     #[arg(long, value_name = "ID=HOST:PORT,...", requires = "id")]
     pub(crate) peers: Vec<PeerList>,
 
-    /// The address to listen on, if it is not the one that the members have for this one
+    /// Listen on this address instead of this member's address in --peers
     #[arg(long, value_name = "HOST:PORT", requires = "id")]
     pub(crate) listen: Option<String>,
 
-    /// The name of the cluster; members of clusters with other names are refused
+    /// Cluster name; members with a different name are rejected
     #[arg(long, value_name = "NAME", requires = "id")]
     pub(crate) cluster: Option<String>,
 
-    /// Use TLS, with the certificates in this directory, by which the members prove their ids; see `certificates`
+    /// Use TLS and authenticate members with the certificates in this directory; see `certificates`
     #[arg(long, value_name = "DIR", requires = "id")]
     pub(crate) tls: Option<PathBuf>,
 }
 
-/// The transport of calls.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum Transport {
-    /// One ordered stream per replica; also works with replicas of Gorums in Go
+    /// One ordered stream per replica; also works with Go Gorums replicas
     NodeStream,
-    /// A separate gRPC call each; works with any gRPC server
+    /// One gRPC call per request; works with any gRPC server
     Grpc,
 }
 

@@ -1,4 +1,4 @@
-//! Makes certificates for the members of a system and their clients.
+//! Creates test certificates for members and clients.
 
 use std::fs;
 use std::io;
@@ -11,25 +11,14 @@ use rcgen::{
 
 use crate::args::Certificates;
 
-/// Why certificates cannot be made.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CertificatesError {
     /// A file cannot be read or written.
     #[error("cannot access {path}: {source}")]
-    File {
-        /// The file, or its directory.
-        path: PathBuf,
-        /// What the system says.
-        source: io::Error,
-    },
-    /// A key in a file, or a host's name, is not valid.
+    File { path: PathBuf, source: io::Error },
+    /// A stored key or a host name is invalid.
     #[error("cannot create {what}: {source}")]
-    Invalid {
-        /// What was to be made.
-        what: String,
-        /// Why it cannot be made.
-        source: rcgen::Error,
-    },
+    Invalid { what: String, source: rcgen::Error },
 }
 
 /// The files in a directory of certificates.
@@ -37,29 +26,28 @@ pub(crate) enum CertificatesError {
 pub(crate) struct Directory(pub(crate) PathBuf);
 
 impl Directory {
-    /// The certificate of the authority.
+    /// Returns the path of the CA certificate.
     pub(crate) fn ca(&self) -> PathBuf {
         self.0.join("ca.pem")
     }
 
-    /// The private key of the authority.
+    /// Returns the path of the CA's private key.
     fn ca_key(&self) -> PathBuf {
         self.0.join("ca.key")
     }
 
-    /// The certificate and the private key of a member.
+    /// Returns the path of a member's certificate and private key.
     pub(crate) fn member(&self, id: u32) -> PathBuf {
         self.0.join(format!("node-{id}.pem"))
     }
 
-    /// The certificate and the private key of clients.
+    /// Returns the path of the clients' certificate and private key.
     pub(crate) fn client(&self) -> PathBuf {
         self.0.join("client.pem")
     }
 }
 
-/// Writes a certificate for each member and one for clients, signed by the directory's authority. Makes the authority if
-/// there is none.
+/// Writes a certificate for each member and one for clients, signed by the directory's CA.
 pub(crate) fn make(options: &Certificates) -> Result<(), CertificatesError> {
     let directory = Directory(options.dir.clone());
     let access = |source| CertificatesError::File {
@@ -83,7 +71,6 @@ pub(crate) fn make(options: &Certificates) -> Result<(), CertificatesError> {
 
 type Ca = Issuer<'static, KeyPair>;
 
-/// The directory's authority.
 fn load_or_create_ca(directory: &Directory) -> Result<Ca, CertificatesError> {
     let (path, certificate) = (directory.ca_key(), directory.ca());
     let what = "the CA certificate";
@@ -123,7 +110,7 @@ fn issue(
             params.subject_alt_names.push(SanType::URI(uri.try_into()?));
         }
         params.distinguished_name.push(DnType::CommonName, name);
-        // Members are servers, and clients of each other.
+        // Members act as both servers and clients.
         params.extended_key_usages = vec![
             ExtendedKeyUsagePurpose::ServerAuth,
             ExtendedKeyUsagePurpose::ClientAuth,
@@ -141,8 +128,7 @@ fn invalid(what: &str, source: rcgen::Error) -> CertificatesError {
     CertificatesError::Invalid { what, source }
 }
 
-/// Replaces a file, so that whoever reads it meanwhile gets all of the old one or all of the new one. Only the user may
-/// read it.
+/// Replaces a file atomically, because running members reload it. Only the owner may read it.
 fn write(path: &Path, text: &str) -> Result<(), CertificatesError> {
     let mut options = fs::OpenOptions::new();
     options.write(true).create(true).truncate(true);

@@ -1,4 +1,4 @@
-//! The client of the replicas.
+//! The client's connections and typed stubs.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use crate::quorum::Majority;
 use crate::selection::{Numbering, SelectionError};
 use crate::watch::Watch;
 
-/// The storage on a number of replicas, of which a minority may be down.
+/// The stub for majority calls on a set of replicas.
 pub(crate) type Storage = StorageConfiguration<Majority>;
 
-/// A client of all replicas, and of some of them.
+/// A client that can call all replicas, a subset, or a single one.
 #[derive(Debug)]
 pub(crate) struct Client {
     manager: Manager,
@@ -28,8 +28,8 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// A client of `replicas`, whose calls take at most `timeout`. It connects to the replicas in the background, by TLS if
-    /// it has credentials.
+    /// Creates a client whose calls time out after `timeout`. It connects in the background, with TLS if it has
+    /// `credentials`.
     pub(crate) async fn connect(
         replicas: &[Peer],
         credentials: Option<Credentials>,
@@ -57,39 +57,38 @@ impl Client {
         })
     }
 
-    /// The nodes of all replicas.
     pub(crate) fn replicas(&self) -> Configuration {
         self.manager.configuration()
     }
 
-    /// The storage on all replicas.
+    /// Returns a stub for all replicas.
     pub(crate) fn all(&self) -> Storage {
         self.on(self.replicas())
     }
 
-    /// The storage on some replicas.
+    /// Returns a stub for a selection such as `1,3`.
     pub(crate) fn some(&self, selection: &str) -> Result<Storage, SelectionError> {
         let selected = self.numbering.many(selection, &self.ids())?;
         Ok(self.on(self.manager.configuration_of(selected)?))
     }
 
-    /// The storage on one replica.
+    /// Returns a stub for one replica.
     pub(crate) fn one(&self, replica: &str) -> Result<StorageNode, SelectionError> {
         let node = self.all().node(self.numbering.one(replica, &self.ids())?);
         node.map_err(|_| SelectionError::Unknown(replica.to_string()))
     }
 
-    /// What the prompt tells about.
+    /// Returns the nodes whose connectivity the prompt reports.
     pub(crate) fn called(&self) -> Called {
         Called::new(&self.manager, "replica")
     }
 
-    /// What all replicas tell about themselves.
+    /// Returns a stub for the `Membership` service of all replicas.
     pub(crate) fn membership(&self) -> MembershipConfiguration {
         MembershipConfiguration::new(self.replicas()).with_options(self.options())
     }
 
-    /// Reports new values of `key` from now on.
+    /// Adds `key` to the watches that are renewed after a reconnect.
     pub(crate) fn watch(&self, key: String) {
         self.watch.add(key);
     }

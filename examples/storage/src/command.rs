@@ -1,8 +1,8 @@
-//! The commands of the client.
+//! The parser for the prompt's commands.
 
 use harness::prompt::CommandError;
 
-/// A command with an answer.
+/// A parsed command. [`Numbering`](crate::selection::Numbering) resolves its replica numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
     /// A call to one replica.
@@ -19,7 +19,7 @@ pub(crate) enum Command {
     NestedRead { key: String },
     /// A quorum call, for which each replica makes a multicast to its peers.
     NestedWrite { entry: Entry },
-    /// Reports of new values.
+    /// A subscription to the new values of a key.
     Watch { key: String },
     /// The replicas' views of each other.
     Peers,
@@ -51,7 +51,7 @@ pub(crate) enum Quorum {
     Write(Entry),
 }
 
-/// The commands and what they do, in the order in which help shows them.
+/// The usage and description of each command, in the order of `help`.
 pub(crate) const COMMANDS: [(&str, &str); 11] = [
     (
         QC,

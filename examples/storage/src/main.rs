@@ -1,4 +1,4 @@
-//! A replicated set of registers: replicas, and a client that reads and writes them with quorum calls.
+//! A replicated key-value store, with a prompt that demonstrates every type of call.
 
 mod answer;
 mod args;

@@ -1,4 +1,4 @@
-//! Replicas that are members of a system: each knows and calls the others.
+//! A replica that is a cluster member, and can call the other members.
 
 use std::net::SocketAddr;
 
@@ -11,7 +11,7 @@ use harness::member::builder;
 
 use crate::replica;
 
-/// A member that serves until this is dropped or stopped.
+/// A member that serves until it is stopped or dropped.
 #[derive(Debug)]
 pub(crate) struct Member {
     system: System,
@@ -19,8 +19,8 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    /// Starts a member, which listens on `listen`, or else on the address that the members have for it. With
-    /// `credentials`, all connections use TLS.
+    /// Starts a member on `listen`, or by default on its address in `members`. With `credentials`, all connections use
+    /// TLS.
     pub(crate) async fn start(
         id: u32,
         members: &[(u32, String)],
@@ -45,7 +45,7 @@ impl Member {
         Ok(Self { system, running })
     }
 
-    /// The address that the member listens on.
+    /// Returns the address that the member listens on.
     pub(crate) fn address(&self) -> Option<SocketAddr> {
         self.system.address()
     }
@@ -64,12 +64,12 @@ impl Member {
     }
 }
 
-/// What the member of `system` serves.
+/// Builds the services of a member of `system`.
 pub(crate) fn services(system: &System, metrics: &Metrics) -> Router {
     replica::services(system.clients().clone(), Some(system)).metrics(metrics)
 }
 
-/// Prints who connects and disconnects, until the member stops.
+/// Prints connectivity events until the member stops.
 pub(crate) async fn print_events(connectivity: Connectivity) {
     let mut events = connectivity.events();
     while let Some(event) = events.next().await {

@@ -1,4 +1,4 @@
-//! Serves the figures of this process to Prometheus.
+//! The Prometheus endpoint.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use tokio::net::TcpListener;
 
 use crate::error::Error;
 
-/// The format that `text` writes.
+/// The content type of the output of `text::encode`.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// Serves `metrics` over HTTP in the background, at the path `/metrics` of `address`. Returns where it bound.
+/// Serves `metrics` at `/metrics` on `address` until the process exits. Returns the bound address.
 pub(crate) async fn serve(address: &str, metrics: &Metrics) -> Result<SocketAddr, Error> {
     let failed = |source| Error::Metrics {
         address: address.to_owned(),
@@ -40,7 +40,6 @@ pub(crate) async fn serve(address: &str, metrics: &Metrics) -> Result<SocketAddr
         }
     });
     let routes = axum::Router::new().route("/metrics", scrape);
-    // It ends with the process.
     tokio::spawn(async { axum::serve(listener, routes).await });
     Ok(bound)
 }

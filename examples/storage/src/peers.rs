@@ -1,4 +1,4 @@
-//! The replicas' views of each other, as a matrix.
+//! The output of `peers`: a matrix of the connections between replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -10,13 +10,13 @@ use gorums_runtime::{Configuration, NodeId};
 
 use crate::proto::{Peer, PeersResponse};
 
-/// What one replica answered.
+/// One replica's response.
 pub(crate) type Answer = (NodeId, Result<PeersResponse, NodeError>);
 
 const UP: Style = AnsiColor::Green.on_default();
 const DOWN: Style = AnsiColor::Red.on_default();
 
-/// Writes a row for each replica, with a column for each of its peers, and why those are down that are.
+/// Writes a row per replica and a column per peer, followed by the failure of each disconnected peer.
 pub(crate) fn write(
     replicas: &Configuration,
     answers: &[Answer],
@@ -65,7 +65,7 @@ pub(crate) fn write(
     Ok(())
 }
 
-/// How many seconds ago the state began, by this process's clock.
+/// Returns the seconds since the peer's state last changed, by the local clock.
 fn since(peer: &Peer) -> u64 {
     let since = peer
         .since

@@ -1,4 +1,4 @@
-//! The client's loop: a command per line.
+//! The client's command loop.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! The quorum functions, which decide by majorities: any two of them have a replica in common.
+//! The quorum functions. Any two majorities overlap, so a read sees every completed write.
 
 use gorums_runtime::prost_types::Timestamp;
 use gorums_runtime::quorum::Quorums;
@@ -7,7 +7,7 @@ use gorums_runtime::{Configuration, Correction, NodeId, Replies};
 use crate::proto::storage_gorums::StorageQuorumSpec;
 use crate::proto::{ReadResponse, WriteResponse};
 
-/// The quorum functions.
+/// The quorum specification that waits for a majority.
 #[derive(Debug)]
 pub(crate) struct Majority {
     quorums: Quorums<NodeId>,
@@ -59,7 +59,7 @@ pub(crate) fn newest(replies: &mut Replies<ReadResponse>) -> Option<ReadResponse
     replies.take_max_by_key(|reply| (reply.ok, written_at(&reply.time)))
 }
 
-/// A sort key, greater for newer times.
+/// Returns a sort key that increases with time.
 pub(crate) fn written_at(time: &Option<Timestamp>) -> Option<(i64, i32)> {
     time.as_ref().map(|time| (time.seconds, time.nanos))
 }

@@ -1,4 +1,4 @@
-//! One replica.
+//! A replica's state and handlers.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -25,7 +25,7 @@ struct Replica(Arc<State>);
 struct State {
     registers: Mutex<HashMap<String, Register>>,
     watchers: Watchers,
-    /// The storage on all members, this one included. `None` if the replica has no peers.
+    /// The stub for all members, including this one. `None` in a standalone replica.
     members: Option<StorageConfiguration<Majority>>,
     connectivity: Option<Connectivity>,
 }
@@ -81,7 +81,7 @@ impl Replica {
         registers.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The storage on all members.
+    /// Returns the stub for nested calls.
     fn members(&self) -> Result<&StorageConfiguration<Majority>, Status> {
         self.0.members.as_ref().ok_or_else(|| {
             Status::failed_precondition(
@@ -130,7 +130,7 @@ impl StorageReplica for Replica {
         ctx: &Context,
         request: ReadRequest,
     ) -> Result<ReadResponse, Status> {
-        // The members call each other, and must not wait for each other's turns.
+        // Let later requests start, so that members that call each other cannot deadlock.
         ctx.release();
         Ok(self.members()?.read_qc(request).await?)
     }
@@ -140,7 +140,7 @@ impl StorageReplica for Replica {
         _: &Context,
         request: WriteRequest,
     ) -> Result<WriteResponse, Status> {
-        // It goes on after the reply, also to members that are slow.
+        // Detach, so that a slow member does not delay the reply.
         self.members()?.write_multicast(request).detach();
         Ok(WriteResponse { new: true })
     }
@@ -169,7 +169,7 @@ fn peer(node: NodeConnectivity) -> Peer {
     }
 }
 
-/// The services of a new replica, whose server calls `clients`: a member of `system`, or one without peers.
+/// Builds the services of a replica, which is standalone if `system` is `None`. It notifies watchers through `clients`.
 pub(crate) fn services(clients: Clients, system: Option<&System>) -> Router {
     let configuration = system.map(System::configuration);
     let members = configuration.map(|members| {

@@ -1,4 +1,4 @@
-//! Runs one replica until the process is told to end.
+//! The `serve` subcommand.
 
 use std::io;
 
@@ -14,7 +14,7 @@ use crate::member::{self, Member};
 use crate::replica;
 use crate::tls::MemberFiles;
 
-/// Runs one replica until the process is interrupted or terminated. `metrics` has what it serves and calls.
+/// Runs one replica until SIGINT or SIGTERM, and records its calls in `metrics`.
 pub(crate) async fn run(options: Serve, metrics: &Metrics) -> Result<(), Error> {
     let stop = told_to_end().map_err(Error::Signals)?;
     match options {
@@ -57,16 +57,16 @@ pub(crate) async fn run(options: Serve, metrics: &Metrics) -> Result<(), Error> 
                 renewed.abort();
             }
             member.stop().await?;
-            // They end with the member.
+            // The event stream ends when the member stops.
             let _ = events.await;
         }
-        // The command line requires one of the two.
+        // clap requires either `--addr` or `--id`.
         Serve { .. } => {}
     }
     Ok(())
 }
 
-/// Logs to standard error what the runtime warns of, such as a client that claims an id without proof.
+/// Prints the runtime's warnings, such as a rejected node id, to standard error.
 fn log_warnings() {
     tracing_subscriber::fmt()
         .with_max_level(tracing_subscriber::filter::LevelFilter::WARN)

@@ -1,4 +1,4 @@
-//! TLS with the certificates of a directory.
+//! Loads and reloads TLS credentials from a directory.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,31 +9,24 @@ use gorums_runtime::{Credentials, System};
 
 use crate::certificates::Directory;
 
-/// How often a member looks for new certificates.
+/// The interval at which a member checks for new certificates.
 const RELOAD_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Why a directory of certificates cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TlsError {
     /// A file cannot be read.
     #[error("cannot read {path}: {source}; create it with `storage certificates`")]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// What the system says.
-        source: io::Error,
-    },
+    File { path: PathBuf, source: io::Error },
     /// A file's content is not valid.
     #[error("{path}: {source}")]
     Credentials {
         /// The file with the certificate and its key.
         path: PathBuf,
-        /// What is wrong.
         source: CredentialsError,
     },
 }
 
-/// The certificate and the key of one process, and the certificate of its authority, as they are in the files.
+/// The PEM text of a process's certificate and key, and of the CA certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Files {
     own: String,
@@ -64,17 +57,17 @@ fn read(path: &Path) -> Result<String, TlsError> {
     })
 }
 
-/// The files of one member, which may be replaced.
+/// A member's certificate files, which can be replaced while it runs.
 #[derive(Debug)]
 pub(crate) struct MemberFiles {
     directory: Directory,
     path: PathBuf,
-    /// What is in use.
+    /// The content at the last read.
     used: Files,
 }
 
 impl MemberFiles {
-    /// The files of member `id`.
+    /// Reads the files of member `id`.
     pub(crate) fn read(directory: Directory, id: u32) -> Result<Self, TlsError> {
         let path = directory.member(id);
         let used = Files::read(&directory, &path)?;
@@ -89,7 +82,7 @@ impl MemberFiles {
         self.used.credentials(&self.path)
     }
 
-    /// Gives `system` the certificates that replace those in the files, as long as this is polled.
+    /// Polls the files forever, and installs changed certificates in `system`.
     pub(crate) async fn reload(mut self, system: System) {
         loop {
             tokio::time::sleep(RELOAD_INTERVAL).await;
@@ -97,7 +90,7 @@ impl MemberFiles {
             match Files::read(&self.directory, &self.path) {
                 Ok(files) if files == self.used => {}
                 Ok(files) => {
-                    // What cannot be used is reported once.
+                    // Store invalid content too, so that it is reported only once.
                     self.used = files;
                     let replaced = self.credentials().map_err(|error| error.to_string());
                     let replaced = replaced.and_then(|credentials| {
@@ -115,7 +108,7 @@ impl MemberFiles {
     }
 }
 
-/// The credentials of a client.
+/// Loads the client's credentials.
 pub(crate) fn client(directory: &Directory) -> Result<Credentials, TlsError> {
     let path = directory.client();
     Files::read(directory, &path)?.credentials(&path)

@@ -1,4 +1,4 @@
-//! Watches keys.
+//! The client side of `watch`.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,22 +11,21 @@ use crate::proto::membership_gorums::MembershipNode;
 use crate::proto::watcher_gorums::{WatcherReplica, WatcherReplicaServer};
 use crate::proto::{WatchRequest, WriteRequest};
 
-/// The keys that the client watches, and the newest writes that it has seen of them. Clones share them.
+/// The watched keys and their recent writes. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Watch(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
     keys: BTreeSet<String>,
-    /// The latest reports, of which the other replicas send copies.
+    /// Recent reports, for deduplication: every replica reports each write.
     seen: Vec<WriteRequest>,
 }
 
-/// How many reports are remembered.
 const MAX_SEEN_REPORTS: usize = 256;
 
 impl Watch {
-    /// Serves the replicas' reports.
+    /// Returns the service that receives the replicas' reports.
     pub(crate) fn server(&self) -> WatcherReplicaServer {
         WatcherReplicaServer::new(self.clone())
     }
@@ -36,7 +35,8 @@ impl Watch {
         self.state().keys.insert(key);
     }
 
-    /// Asks each replica that connects for reports, until the manager closes: it has forgotten the client meanwhile.
+    /// Registers the watches again after each reconnect, because a replica forgets disconnected clients. Runs until the
+    /// manager closes.
     pub(crate) async fn renew(self, manager: Manager) {
         let mut events = manager.connectivity().events();
         while let Some(event) = events.next().await {
@@ -49,13 +49,13 @@ impl Watch {
             let replica = MembershipNode::new(node);
             let keys = self.state().keys.clone();
             for key in keys {
-                // A replica that cannot be reached is asked when it connects again.
+                // The next reconnect retries a failed call.
                 let _ = replica.watch(WatchRequest { key }).await;
             }
         }
     }
 
-    /// Whether this is the first report of a write.
+    /// Records a report, and returns whether it is the first for its write.
     fn is_first(&self, written: &WriteRequest) -> bool {
         let mut state = self.state();
         if state.seen.contains(written) {

@@ -1,4 +1,4 @@
-//! The clients that watch keys.
+//! The replica side of `watch`.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,10 +10,9 @@ use gorums_runtime::{Context, NodeId};
 use crate::proto::WriteRequest;
 use crate::proto::watcher_gorums::WatcherConfiguration;
 
-/// How many keys one client may watch at a replica.
 const MAX_KEYS_PER_CLIENT: usize = 1024;
 
-/// The clients of one replica that watch keys.
+/// The keys that each client watches at this replica.
 #[derive(Debug)]
 pub(crate) struct Watchers {
     clients: Clients,
@@ -46,7 +45,7 @@ impl Watchers {
         Ok(())
     }
 
-    /// Reports what was written to all clients that watch the key. Slow ones may miss it.
+    /// Reports a write to the clients that watch its key. A slow client may miss it.
     pub(crate) fn report(&self, written: WriteRequest) {
         let clients = self.clients.configuration();
         let keys = self.keys();

@@ -1,9 +1,9 @@
-//! The program as its users run it.
+//! End-to-end tests of the command line and the prompt.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Output, Stdio};
 
-/// The program with `arguments`, fed `script`.
+/// Runs the program with `script` on its standard input.
 fn run(arguments: &[&str], script: &str) -> Output {
     let mut storage = Command::new(env!("CARGO_BIN_EXE_storage"))
         .args(arguments)
@@ -22,7 +22,7 @@ fn text(bytes: &[u8]) -> &str {
     std::str::from_utf8(bytes).expect("UTF-8")
 }
 
-/// A replica in its own process, which ends with the test.
+/// A replica process that is killed on drop.
 struct Replica {
     process: Child,
     address: String,
@@ -107,7 +107,7 @@ fn make_every_call(transport: &str) {
             "k = 4 (2 of 2 replicas)",
         ]
     );
-    // Of levels that rise together, only the last may be printed.
+    // Intermediate levels can be skipped when replies arrive together.
     let last: Vec<_> = lines
         .iter()
         .filter(|line| line.starts_with("level 2"))

@@ -1,5 +1,4 @@
-//! Holds the code in `generated/` to `proto/`. It is checked in, so that the first example that one tries builds without the
-//! generator.
+//! Checks that `generated/` matches `proto/`. The code is checked in so that this example builds without the generator.
 
 use expect_test::expect_file;
 use gorums_build::Compiler;

@@ -1,23 +1,23 @@
-//! The metrics of the program, as Prometheus scrapes them.
+//! Tests of the Prometheus endpoint.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// How long it may take until something shows.
+/// The maximum wait for a metric to change.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The program in a process of its own, which ends with the test.
+/// A process of the program that is killed on drop.
 struct Process {
     process: Child,
     stdin: Option<ChildStdin>,
-    /// Where its metrics are.
+    /// The address of its metrics endpoint.
     metrics: String,
 }
 
 impl Process {
-    /// Starts it with these arguments, and metrics on a free port.
+    /// Starts the program with `arguments`, and with metrics on a free port.
     fn start(arguments: &[&str]) -> Self {
         let mut process = Command::new(env!("CARGO_BIN_EXE_storage"))
             .args(arguments)
@@ -53,7 +53,7 @@ impl Process {
         writeln!(stdin, "{command}").expect("it reads");
     }
 
-    /// What Prometheus would get.
+    /// Fetches `/metrics`.
     fn scrape(&self) -> String {
         let mut connection = TcpStream::connect(&self.metrics).expect("it listens");
         write!(connection, "GET /metrics HTTP/1.0\r\n\r\n").expect("it reads");
@@ -67,7 +67,7 @@ impl Process {
         body.to_string()
     }
 
-    /// The sum of the samples of a metric whose labels have all these texts.
+    /// Sums the samples of `metric` that have all of `labels`.
     fn sum(&self, metric: &str, labels: &[&str]) -> f64 {
         let text = self.scrape();
         let samples = text

@@ -47,7 +47,7 @@ fn a_script_with_a_command_that_fails_fails() {
 #[test]
 fn an_even_number_of_replicas_is_refused() {
     let output = run(EPAXOS, &["--replicas", "4"], "").expect("it runs");
-    let error = "EPaxos has an odd number of replicas, from 3 on; there are 4\n";
+    let error = "EPaxos needs an odd number of replicas, at least 3, but got 4\n";
     assert!(text(&output.stderr).ends_with(error), "{output:?}");
     assert_eq!(output.status.code(), Some(1));
 }

@@ -45,5 +45,5 @@ fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>
 
 #[test]
 fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
-    KEEPER.notices_lost_state("start a new one")
+    KEEPER.notices_lost_state("start a new cluster")
 }

@@ -1,4 +1,4 @@
-//! The nodes that a prompt's client calls.
+//! Connectivity reports for the prompt.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,11 +11,12 @@ use tokio::time::timeout;
 
 use super::notices::notice;
 
-/// How long to wait for the first connections.
+/// The maximum wait for the initial connections.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The nodes that a client calls. Its manager has to [keep them connected](gorums_runtime::ManagerBuilder::keep_connected),
-/// and should be [attentive](crate::member::attentive).
+/// The nodes that a client calls. Its manager must [keep them
+/// connected](gorums_runtime::ManagerBuilder::keep_connected), and should have the settings of
+/// [`attentive`](crate::member::attentive).
 #[derive(Clone, Debug)]
 pub struct Called {
     connectivity: Connectivity,
@@ -23,7 +24,7 @@ pub struct Called {
 }
 
 impl Called {
-    /// The nodes of `manager`; `noun` says what each of them is, such as a `replica`.
+    /// Tracks the nodes of `manager`. `noun` is the word for a node in messages, such as `replica`.
     pub fn new(manager: &Manager, noun: &'static str) -> Self {
         Self {
             connectivity: manager.connectivity(),
@@ -31,7 +32,7 @@ impl Called {
         }
     }
 
-    /// How many nodes are connected, and how many there are.
+    /// Counts the connected nodes.
     pub fn connected(&self) -> Answering {
         let nodes = self.connectivity.nodes();
         let connected = nodes.iter().filter(|node| node.is_connected);
@@ -41,7 +42,7 @@ impl Called {
         }
     }
 
-    /// How many nodes answered a call that failed, if only by an error of their own, and how many were called.
+    /// Counts the nodes that were reachable during a failed call. An error reply counts as reachable.
     pub fn answering(&self, error: &QuorumCallError) -> Answering {
         let failed = error.errors().iter().map(NodeError::node_id);
         let others = error.replied().iter().chain(error.unanswered());
@@ -57,15 +58,15 @@ impl Called {
         }
     }
 
-    /// Waits until each node has been connected, or could not be.
+    /// Waits until the first connection attempt to each node has succeeded or failed.
     pub(super) async fn first_attempts(&self) {
         let is_tried = |node: &NodeConnectivity| node.is_connected || node.last_failure.is_some();
         let tried = |_: &BTreeSet<NodeId>| self.connectivity.nodes().iter().all(is_tried);
-        // What takes longer is told as it comes.
+        // `report` covers the slower nodes.
         let _ = timeout(CONNECT_TIMEOUT, self.connectivity.wait_until(tried)).await;
     }
 
-    /// Tells which nodes do not answer, which are lost, and which are back, until the manager is closed.
+    /// Prints the unreachable nodes, and then each disconnect and reconnect, until the manager closes.
     pub(super) async fn report(self) {
         let Self { connectivity, noun } = self;
         let mut events = connectivity.events();
@@ -91,7 +92,7 @@ impl Called {
         }
     }
 
-    /// `1 of 3 servers reachable, 2 required`, if fewer than a majority answer.
+    /// Returns a message such as `1 of 3 servers reachable, 2 required` if no majority is reachable.
     pub(super) fn shortage(&self, Answering { nodes, of }: Answering) -> Option<String> {
         let needed = of / 2 + 1;
         let plural = if of == 1 { "" } else { "s" };
@@ -101,7 +102,7 @@ impl Called {
     }
 }
 
-/// So many nodes answer, of so many.
+/// The number of reachable nodes, out of a total.
 #[derive(Clone, Copy, Debug)]
 pub struct Answering {
     nodes: usize,

@@ -1,18 +1,18 @@
-//! Completes commands by their usages.
+//! Tab completion from the commands' usage strings.
 
 use std::collections::BTreeSet;
 
 use super::EXIT;
 
-/// What stands for a key in a usage.
+/// The placeholder for a key in a usage string.
 const KEY: &str = "KEY";
 
-/// The words that a line can go on with. A usage such as `read KEY | write KEY VALUE` has the words of commands in small
-/// letters, and names of arguments.
+/// A completer for usage strings such as `read KEY | write KEY VALUE`. Lowercase words are literals, and the others are
+/// placeholders.
 #[derive(Debug)]
 pub(super) struct Completion {
     usages: Vec<&'static str>,
-    /// Those that earlier commands had.
+    /// The keys used in earlier commands.
     keys: BTreeSet<String>,
 }
 
@@ -25,7 +25,7 @@ impl Completion {
         }
     }
 
-    /// Where the last word of `line` begins, and what it may become.
+    /// Returns the offset of the last word in `line`, and its completions.
     pub(super) fn of_last_word(&self, line: &str) -> (usize, Vec<String>) {
         let start = line.rfind(' ').map_or(0, |space| space + 1);
         let (before, prefix) = line.split_at(start);
@@ -51,7 +51,7 @@ impl Completion {
         self.keys.extend(keys);
     }
 
-    /// What the usages have after these words.
+    /// Returns the words that follow `before` in the usage strings.
     fn next(&self, before: &[&str]) -> impl Iterator<Item = &'static str> {
         self.usages.iter().filter_map(|usage| {
             let mut words = usage.split(' ');
@@ -65,7 +65,6 @@ impl Completion {
     }
 }
 
-/// Whether a command has it as it is.
 fn is_literal(part: &str) -> bool {
     part.bytes().all(|byte| byte.is_ascii_lowercase())
 }

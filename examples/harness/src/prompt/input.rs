@@ -1,4 +1,4 @@
-//! The lines on standard input.
+//! Line input from a terminal or a script.
 
 use std::borrow::Cow;
 use std::io::{self, BufRead, IsTerminal, Lines, StdinLock};
@@ -15,11 +15,9 @@ use rustyline::{ColorMode, CompletionType, Config, Context, Editor, Helper};
 use super::completion::Completion;
 use super::{PromptError, notices};
 
-/// The lines on standard input.
 pub(super) enum Input {
-    /// From a person, with editing, history and completion.
+    /// Interactive input with editing, history and completion.
     Terminal(Box<Editor<Completion, MemHistory>>),
-    /// From a script.
     Script(Lines<StdinLock<'static>>),
 }
 
@@ -39,14 +37,14 @@ impl Input {
         let history = MemHistory::with_config(&config);
         let mut editor = Editor::with_history(config, history)?;
         editor.set_helper(Some(completion));
-        // A terminal that cannot move its cursor has none.
+        // This fails on terminals without cursor movement.
         if let Ok(printer) = editor.create_external_printer() {
             notices::set_printer(printer);
         }
         Ok(Self::Terminal(Box::new(editor)))
     }
 
-    /// The next line; none after the last.
+    /// Reads a line. Returns `None` at the end of the input.
     pub(super) fn next(&mut self) -> Result<Option<String>, PromptError> {
         let editor = match self {
             Self::Terminal(editor) => editor,

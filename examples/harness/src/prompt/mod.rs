@@ -1,4 +1,4 @@
-//! A prompt: a command per line, from a terminal or a script.
+//! A prompt that reads one command per line from a terminal or a script.
 
 mod called;
 mod completion;
@@ -20,22 +20,22 @@ use completion::Completion;
 use input::Input;
 pub use notices::notice;
 
-/// The command that ends each prompt, and what it does.
+/// The usage and description of the built-in `exit` command.
 pub const EXIT: (&str, &str) = ("exit", "exit the client (alias: quit)");
 
-/// Why a line is not a command.
+/// The error for a line that is not a valid command.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum CommandError {
     /// No command has this name.
     #[error("unknown command {0:?}; help lists the commands")]
     Unknown(String),
-    /// The command has other arguments.
+    /// The arguments do not match the command's usage.
     #[error("usage: {0}")]
     Usage(&'static str),
 }
 
 impl CommandError {
-    /// Why `words` are not one of `commands`, each of which has its usage and its meaning.
+    /// Returns the error for `words` that match none of `commands`, which are pairs of usage and description.
     pub fn of(words: &[&str], commands: &[(&'static str, &str)]) -> Self {
         let name = words.first().copied().unwrap_or_default();
         let usages = commands.iter().map(|(usage, _)| *usage);
@@ -47,7 +47,7 @@ impl CommandError {
     }
 }
 
-/// Why there is no prompt, or no further command.
+/// An error that ends the prompt.
 #[derive(Debug, thiserror::Error)]
 pub enum PromptError {
     /// Reading standard input or writing standard output failed.
@@ -58,24 +58,28 @@ pub enum PromptError {
     LineEditor(#[from] ReadlineError),
 }
 
-/// Why a command fails.
+/// The error of a command.
 pub trait Failure: Display {
-    /// How many of the nodes that were `called` answer, if it may fail for want of a majority.
+    /// Counts the reachable nodes, or returns `None` if the error cannot be due to a missing majority.
     fn answering(&self, called: &Called) -> Option<Answering>;
 }
 
-/// What failures look like.
+/// The style of error messages.
 const FAILURE: Style = AnsiColor::Red.on_default();
 
-/// Lets `answer` answer each line of standard input, which it gets as words, split as a shell does, and to whose output it
-/// writes. Empty lines and comments are left out, and `exit` or `quit` ends the prompt. Errors go to standard error. A
-/// person sees `welcome` first, and hears of nodes that are lost and back; Tab completes `commands`, and Ctrl-C ends one.
+/// Runs the commands on standard input until it ends, or until `exit` or `quit`.
 ///
-/// Without a terminal, the exit code says whether a command failed.
+/// Each line is split into words as in a shell, and passed to `answer`. Empty lines and comments are skipped, and
+/// errors go to standard error.
+///
+/// On a terminal, the prompt prints `welcome` and reports connectivity changes. Tab completes `commands`, and Ctrl-C
+/// cancels the running command.
+///
+/// Without a terminal, the exit code is 1 if any command failed.
 ///
 /// # Errors
 ///
-/// If standard input or output, or the terminal, fails.
+/// Fails on an I/O error on standard input or output.
 pub fn run<E: Failure>(
     runtime: &Runtime,
     called: &Called,
@@ -134,35 +138,35 @@ pub fn run<E: Failure>(
     })
 }
 
-/// Why a command failed.
+/// Formats the error of a command.
 fn reason(error: &impl Failure, called: &Called, is_terminal: bool) -> String {
     let answering = error.answering(called);
     match answering.and_then(|answering| called.shortage(answering)) {
-        // A person has been told why the others do not answer.
+        // The connectivity reports have already shown the details.
         Some(shortage) if is_terminal => shortage,
         Some(shortage) => format!("{shortage}: {error}"),
         None => error.to_string(),
     }
 }
 
-/// Completes when a person interrupts the process.
+/// Completes on Ctrl-C.
 async fn interrupt() {
     if ctrl_c().await.is_err() {
-        // Then Ctrl-C ends the process.
+        // Without a handler, Ctrl-C ends the process.
         std::future::pending().await
     }
 }
 
-/// The words of a line, split as a shell does; none of a comment.
+/// Splits a line into words as a shell does, and drops any comment.
 fn split(line: &str) -> Result<Vec<String>, &'static str> {
     shell_words::split(line).map_err(|_| "missing closing quote")
 }
 
-/// Writes commands and what they do, in two aligned columns.
+/// Writes the commands and their descriptions in two aligned columns.
 ///
 /// # Errors
 ///
-/// If it cannot be written.
+/// Fails if `out` cannot be written.
 pub fn help(commands: &[(&str, &str)], out: &mut impl Write) -> io::Result<()> {
     let commands = commands.iter().chain([&EXIT]);
     let width = commands.clone().map(|(usage, _)| usage.len()).max();
@@ -172,7 +176,7 @@ pub fn help(commands: &[(&str, &str)], out: &mut impl Write) -> io::Result<()> {
     Ok(())
 }
 
-/// Standard output, without colours where the terminal has none. It remembers the first failure, which ends the prompt.
+/// Standard output that strips colours unless the terminal supports them. A write error ends the prompt.
 #[derive(Debug)]
 pub struct Output {
     stdout: anstream::Stdout,

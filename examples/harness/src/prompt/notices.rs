@@ -1,14 +1,14 @@
-//! Lines that nobody has asked for, such as news of the replicas.
+//! Asynchronous output, such as connectivity changes.
 
 use std::sync::OnceLock;
 use std::sync::mpsc::{Sender, channel};
 
 use rustyline::ExternalPrinter;
 
-/// Takes the lines to the prompt's terminal, if there is one.
+/// The channel to the terminal's printer, if there is a terminal.
 static TERMINAL: OnceLock<Sender<String>> = OnceLock::new();
 
-/// Prints a line on standard output; at a prompt above what is being typed.
+/// Prints a line on standard output. On a terminal, it appears above the line being edited.
 pub fn notice(line: String) {
     match TERMINAL.get() {
         // The thread lives as long as the process.
@@ -17,14 +17,14 @@ pub fn notice(line: String) {
     }
 }
 
-/// Lets `printer` print all further lines.
+/// Sends all further notices to `printer`.
 pub(super) fn set_printer(mut printer: impl ExternalPrinter + Send + 'static) {
     let (sender, lines) = channel();
     if TERMINAL.set(sender).is_ok() {
-        // The printer may wait for the prompt, so it has a thread.
+        // The printer can block, so it gets its own thread.
         std::thread::spawn(move || {
             for line in lines {
-                // The terminal has gone: the prompt notices that.
+                // The prompt reports a closed terminal itself.
                 let _ = printer.print(format!("{line}\n"));
             }
         });

@@ -49,9 +49,9 @@ fn a_script_with_a_command_that_fails_fails() {
         [
             "unknown command \"gett\"; help lists the commands",
             "usage: get KEY",
-            "\"9\" is not ID=HOST:PORT, or the ID of a server that the client knows",
-            "\"1=\" is not ID=HOST:PORT, or the ID of a server that the client knows",
-            "these cannot be the members: the address \"a\" of a node cannot be used: it has no port; give host:port, \
+            "\"9\" is neither ID=HOST:PORT nor the id of a known server",
+            "\"1=\" is neither ID=HOST:PORT nor the id of a known server",
+            "invalid membership: the address \"a\" of a node cannot be used: it has no port; give host:port, \
              or unix:PATH",
         ]
     );

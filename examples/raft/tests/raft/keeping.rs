@@ -31,7 +31,7 @@ fn a_file_of_format_1_with_a_snapshot_is_opened() -> Result<(), Box<dyn Error>> 
     KEEPER.goes_on_with_format_1(&data("format-1-with-snapshot"))
 }
 
-/// One that had joined was started with itself in its list, and the others without.
+/// A member that joined later lists itself in `--peers`, but the founders do not list it.
 #[test]
 fn members_of_format_1_talk_to_each_other_though_their_lists_differ() -> Result<(), Box<dyn Error>>
 {

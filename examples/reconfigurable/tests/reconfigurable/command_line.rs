@@ -53,10 +53,10 @@ fn a_script_with_a_command_that_fails_fails() {
         [
             "unknown command \"reed\"; help lists the commands",
             "usage: write VALUE",
-            "\"4\" is no change; write +4 to add node 4, and -4 to remove it",
-            "the changes that were proposed leave no replicas; add some, and remove fewer",
-            "the change is not valid; make it with Blueprint::change, of ids from 1 on",
-            "give from 1 to 32 concurrent changes",
+            "\"4\" is not a change; write +4 to add node 4, and -4 to remove it",
+            "the proposed changes leave no replicas; add more or remove fewer",
+            "invalid change; build it with Blueprint::change, using ids of at least 1",
+            "the number of concurrent changes must be from 1 to 32",
         ]
     );
     assert!(

@@ -52,5 +52,5 @@ fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>
 
 #[test]
 fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
-    KEEPER.notices_lost_state("the command change")
+    KEEPER.notices_lost_state("`change +NEW -OLD`")
 }

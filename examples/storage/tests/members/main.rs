@@ -1,4 +1,4 @@
-//! Replicas that are members of a system, each in a process of its own.
+//! Tests of cluster members in separate processes.
 
 #![cfg(unix)]
 
@@ -18,24 +18,24 @@ use tempfile::TempDir;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_storage");
 
-/// How long a test waits for what it expects.
+/// The maximum wait for an expected event.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Members 1, 2 and 3, which end with the test.
+/// The processes of members 1, 2 and 3, which are killed on drop.
 struct Members {
     addresses: [String; 3],
     processes: [Option<Child>; 3],
-    /// Where their certificates and what they print are, if they use TLS.
+    /// The directory for certificates and output, if the members use TLS.
     directory: Option<TempDir>,
 }
 
-/// Three addresses that nobody listens on, and that no other test is given.
+/// Returns three free addresses that no other test gets.
 fn free_addresses() -> [String; 3] {
     static TRIED: AtomicU32 = AtomicU32::new(0);
     loop {
         let tried = TRIED.fetch_add(3, Ordering::Relaxed);
         assert!(tried < 9_000, "there are no free ports");
-        // Below the range from which the system takes free ports. Other runs of the tests begin elsewhere.
+        // Stay below the ephemeral port range. The process id separates concurrent test runs.
         let first = 20_000 + (std::process::id() % 3_000 + tried) % 12_000;
         let addresses = [0, 1, 2].map(|more| format!("127.0.0.1:{}", first + more));
         if addresses
@@ -57,7 +57,7 @@ fn client(addresses: &str, options: &[&OsStr]) -> Command {
     client
 }
 
-/// What a client of the replicas at `addresses` answers to the commands in `script`.
+/// Runs `script` in a client of the replicas at `addresses`.
 fn ask(addresses: &str, options: &[&OsStr], script: &str) -> Output {
     let client = client(addresses, options).stderr(Stdio::piped()).spawn();
     let mut client = client.expect("the program runs");
@@ -72,7 +72,7 @@ fn text(bytes: Vec<u8>) -> String {
 }
 
 impl Members {
-    /// Members that do not run yet.
+    /// Assigns addresses without starting the members.
     fn new() -> Self {
         Self {
             addresses: free_addresses(),
@@ -81,7 +81,7 @@ impl Members {
         }
     }
 
-    /// The arguments by which a process uses TLS, if it does.
+    /// Returns the TLS arguments, if any.
     fn tls(&self) -> Vec<&OsStr> {
         let path = self.directory.as_ref().map(TempDir::path);
         let path = path.map(Path::as_os_str);
@@ -125,18 +125,18 @@ impl Members {
         process.wait().expect("it ends");
     }
 
-    /// What a client answers to the commands in `script`.
+    /// Runs `script` in a client of these members.
     fn answers(&self, script: &str) -> Output {
         ask(&self.addresses.join(","), &self.tls(), script)
     }
 
-    /// Whether the client succeeds with `script` and answers `expected`.
+    /// Returns whether `script` succeeds and prints `expected`.
     fn answer(&self, script: &str, expected: &str) -> bool {
         let output = self.answers(script);
         output.status.success() && output.stdout == expected.as_bytes()
     }
 
-    /// The states of the members 1, 2 and 3, as the member `id` sees them.
+    /// Returns the states of members 1, 2 and 3 as seen by member `id`.
     fn states(&self, id: usize) -> Vec<String> {
         let table = text(self.answers("peers\n").stdout);
         let rows = table
@@ -159,7 +159,7 @@ impl Members {
 impl Drop for Members {
     fn drop(&mut self) {
         for process in self.processes.iter_mut().flatten() {
-            // It may have ended.
+            // The process may have exited already.
             let _ = process.kill();
             let _ = process.wait();
         }
@@ -295,7 +295,7 @@ fn all_clients_that_watch_a_key_see_each_write_once_and_again_after_a_restart() 
     members.are_seen(1, [UP; 3]);
     let mut writes = 0;
     for client in &mut watching {
-        // The client asks again when it has connected again.
+        // The client renews its watch only after it has reconnected.
         let (send, seen) = std::sync::mpsc::channel();
         std::thread::scope(|scope| {
             scope.spawn(|| send.send(client.line()));

@@ -1,4 +1,4 @@
-//! The prompt as a person sees it.
+//! Tests of the interactive prompt.
 
 use std::io::{Read, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
@@ -7,19 +7,19 @@ use std::time::Duration;
 
 use super::{Members, PROGRAM, TIMEOUT, UP};
 
-/// A client in a terminal, which the program `script` makes.
+/// A client in a pseudo-terminal, created by `script(1)`.
 struct Terminal {
     process: Child,
     keyboard: ChildStdin,
     screen: Receiver<String>,
-    /// What was printed, and not looked for yet.
+    /// The output since the last match.
     shown: String,
 }
 
 impl Terminal {
     fn of(members: &Members) -> Self {
         let addresses = members.addresses.join(",");
-        // Without a shell that waits for the client: Ctrl-C would end that.
+        // Use `exec`, because Ctrl-C would end a parent shell.
         let client = format!("exec {PROGRAM} client --timeout 600000 --addrs {addresses}");
         let process = Command::new("script")
             .args(["--quiet", "--return", "--command", &client, "/dev/null"])
@@ -53,7 +53,7 @@ impl Terminal {
         self.keyboard.write_all(keys.as_bytes()).expect("it runs");
     }
 
-    /// Whether the text is printed in time, after what was looked for last.
+    /// Returns whether `text` appears after the last match, within `time`.
     fn prints_within(&mut self, time: Duration, text: &str) -> bool {
         loop {
             if let Some(at) = self.shown.find(text) {
@@ -114,7 +114,7 @@ fn prompt_preserves_typing_reports_disconnects_and_handles_ctrl_c() {
     members.signal(2, "-STOP");
     members.signal(3, "-STOP");
     terminal.types("rpc 2 read k\r");
-    // The key ends the command once that has begun.
+    // Ctrl-C only cancels a command that has started, so repeat it.
     let soon = Duration::from_millis(200);
     let interrupted = (0..100).any(|_| {
         terminal.types("\u{3}");

@@ -1,4 +1,4 @@
-//! Members that prove their ids by certificates.
+//! Tests of members that authenticate with certificates.
 
 use std::fs::{self, File};
 use std::process::{Command, Output, Stdio};
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::{Members, PROGRAM, TIMEOUT, UP, eventually, text};
 
-/// Files for what member `id` prints.
+/// Creates files for the standard output and error of member `id`.
 pub(super) fn outputs(directory: &TempDir, id: usize) -> (Stdio, Stdio) {
     let file = |name| {
         let path = directory.path().join(format!("{name}-{id}"));
@@ -20,7 +20,7 @@ pub(super) fn outputs(directory: &TempDir, id: usize) -> (Stdio, Stdio) {
 }
 
 impl Members {
-    /// Members with certificates, that do not run yet.
+    /// Creates certificates without starting the members.
     fn with_certificates() -> Self {
         let mut members = Self::new();
         members.directory = Some(TempDir::new().expect("a writable directory"));
@@ -44,7 +44,7 @@ impl Members {
         self.directory.as_ref().expect("the members use TLS")
     }
 
-    /// What is in a file of the members' directory.
+    /// Reads a file in the members' directory.
     fn file(&self, name: &str) -> String {
         fs::read_to_string(self.directory().path().join(name)).expect("a file")
     }
