@@ -1,28 +1,30 @@
-//! Reads and writes at a majority of the peers.
+//! The client, which reads and writes with majority quorums.
 
 use std::error::Error;
 use std::time::Duration;
 
 use gorums_runtime::errors::QuorumCallError;
 use gorums_runtime::{CallOptions, Manager};
-use harness::peer;
 
 use crate::Options;
 use crate::register::register_gorums::RegisterConfiguration;
 use crate::register::{ReadRequest, State};
 
-/// A client of all peers.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A client of the replicated register.
 pub struct Client {
+    manager: Manager,
     register: RegisterConfiguration,
-    /// Distinguishes its writes from those of others.
+    /// A random id that breaks ties between concurrent writers.
     id: u64,
-    /// The number of its last write, which may have failed and still be there.
+    /// The number of the last write. It is never reused, because even a failed write may have been stored.
     last: u64,
 }
 
 impl Client {
     pub async fn connect(options: &Options) -> Result<Self, Box<dyn Error>> {
-        let manager = peer::manager(&options.peers);
+        let manager = Manager::builder().nodes(options.peers());
         #[cfg(feature = "tls")]
         let manager = match &options.tls {
             Some(dir) => manager.tls(crate::tls::credentials(dir, "client.pem")?),
@@ -32,22 +34,23 @@ impl Client {
     }
 
     pub fn new(manager: Manager) -> Self {
-        let options = CallOptions::new().with_timeout(Duration::from_secs(1));
+        let options = CallOptions::new().with_timeout(TIMEOUT);
         Self {
             register: RegisterConfiguration::new(manager.configuration()).with_options(options),
+            manager,
             id: fastrand::u64(1..),
             last: 0,
         }
     }
 
-    /// The newest state. A majority has it when this returns, so that no later read finds an older one.
+    /// Returns the newest state, after writing it back to a majority so that no later read returns an older one.
     pub async fn read(&self) -> Result<State, QuorumCallError> {
         let newest = self.newest().await?;
         self.register.write(newest.clone()).majority().await?;
         Ok(newest)
     }
 
-    /// Replaces the value. If this fails, it may have been replaced all the same, or be replaced later.
+    /// Replaces the value. A failed write may still take effect, even later.
     pub async fn write(&mut self, value: String) -> Result<State, QuorumCallError> {
         self.last = self.last.max(self.newest().await?.number) + 1;
         let state = State {
@@ -57,6 +60,13 @@ impl Client {
         };
         self.register.write(state.clone()).majority().await?;
         Ok(state)
+    }
+
+    /// Waits briefly for the requests to slower peers, which exiting would cancel.
+    pub async fn shutdown(self) {
+        if let Err(error) = self.manager.shutdown(TIMEOUT).await {
+            eprintln!("warning: {error}");
+        }
     }
 
     async fn newest(&self) -> Result<State, QuorumCallError> {

@@ -1,4 +1,4 @@
-//! What holds while peers crash, lose what was not on disk yet, and are cut off.
+//! A simulation test with crashes, lost disk writes and network partitions.
 
 use gorums_faults::{Clients, Disk, History, Rng, Simulation};
 
@@ -12,7 +12,7 @@ pub enum Operation {
     Write(u64),
 }
 
-/// The order of the state that a client read or wrote.
+/// The `State::order` of the state that a client read or wrote.
 type Seen = (u64, u64);
 
 impl gorums_faults::Client for Client {
@@ -20,9 +20,10 @@ impl gorums_faults::Client for Client {
     type Outcome = Seen;
 
     fn next(&mut self, number: u64, rng: &mut Rng) -> Operation {
-        match rng.bool() {
-            true => Operation::Read,
-            false => Operation::Write(number),
+        if rng.bool() {
+            Operation::Read
+        } else {
+            Operation::Write(number)
         }
     }
 
@@ -39,7 +40,7 @@ impl gorums_faults::Client for Client {
     }
 }
 
-/// The invariant: once a client has seen a state, nobody sees an older one.
+/// Checks that the latest operation saw no older state than the operations that returned before it started.
 fn nothing_is_lost(history: &History<Operation, Seen>) -> Result<(), String> {
     let entries = history.entries().iter();
     let returned = entries.filter_map(|entry| Some((entry.invoked, entry.returned.as_ref()?)));
@@ -54,10 +55,10 @@ fn nothing_is_lost(history: &History<Operation, Seen>) -> Result<(), String> {
 }
 
 #[test]
-fn no_state_is_lost_whatever_fails() {
+fn no_state_is_lost_under_faults() {
     Simulation::seeds(0..200, |_| {
         let replica = |_: &_, disk: Disk| {
-            let replica = Replica::open(disk.into()).expect("it has written its disk itself");
+            let replica = Replica::open(disk.into()).expect("the stored state is valid");
             RegisterReplicaServer::new(replica)
         };
         let clients = Clients::new(4, Client::new).invariant(nothing_is_lost);

@@ -1,4 +1,4 @@
-//! A register on three peers, which keeps its value as long as two of them are up.
+//! A replicated register that stays available while a majority of its peers are up.
 
 mod client;
 #[cfg(test)]
@@ -21,8 +21,8 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use futures::FutureExt;
 use futures::future::try_join_all;
-use harness::member::told_to_end;
-use harness::peer::Peer;
+use gorums_store::PeerList;
+use tracing_subscriber::filter::LevelFilter;
 
 use crate::client::Client;
 
@@ -35,38 +35,49 @@ struct Arguments {
     command: Command,
 }
 
-/// What peers and clients have in common.
+/// The options of both peers and clients.
 #[derive(clap::Args)]
 struct Options {
-    /// The ids and addresses of all peers
+    /// Comma-separated ids and addresses of all peers
     #[arg(
         long,
         global = true,
         value_name = "ID=HOST:PORT,...",
-        value_delimiter = ',',
         default_value = "1=127.0.0.1:4001,2=127.0.0.1:4002,3=127.0.0.1:4003"
     )]
-    peers: Vec<Peer>,
+    peers: Vec<PeerList>,
 
-    /// Use TLS, with the certificates in this directory
+    /// Use TLS with the certificates in this directory
     #[cfg(feature = "tls")]
     #[arg(long, global = true, value_name = "DIR")]
     tls: Option<PathBuf>,
 }
 
+impl Options {
+    /// Returns the id and address of each peer.
+    fn peers(&self) -> impl Iterator<Item = (u32, String)> {
+        let peers = self.peers.iter().cloned().flatten();
+        peers.map(|peer| (peer.id, peer.address))
+    }
+}
+
 #[derive(Subcommand)]
 enum Command {
-    /// Run one peer, or all of them in this process, until it is interrupted or terminated
+    /// Run peers until the process is interrupted
     Serve {
-        /// The peer's id
+        /// Run only the peer with this id [default: all peers]
         #[arg(long)]
         id: Option<u32>,
 
-        /// The directory for its state
+        /// Start empty although other peers remember this id; can lose writes that this peer acknowledged
+        #[arg(long, requires = "id")]
+        new: bool,
+
+        /// Directory for the peers' state
         #[arg(long, default_value = "state")]
         dir: PathBuf,
 
-        /// Serve metrics on this address, at /metrics
+        /// Serve Prometheus metrics at /metrics on this address
         #[cfg(feature = "metrics")]
         #[arg(long, value_name = "HOST:PORT")]
         metrics: Option<String>,
@@ -79,6 +90,10 @@ enum Command {
 
 #[tokio::main]
 async fn main() -> ExitCode {
+    tracing_subscriber::fmt()
+        .with_max_level(LevelFilter::WARN)
+        .with_writer(std::io::stderr)
+        .init();
     match run(Arguments::parse()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -92,24 +107,34 @@ async fn run(Arguments { options, command }: Arguments) -> Result<(), Box<dyn Er
     match command {
         Command::Serve {
             id,
+            new,
             dir,
             #[cfg(feature = "metrics")]
             metrics,
         } => {
             #[cfg(feature = "metrics")]
             if let Some(address) = metrics {
-                metrics::serve(&address).await?;
+                let bound = metrics::serve(&address).await;
+                let bound =
+                    bound.map_err(|error| format!("cannot serve metrics on {address}: {error}"))?;
+                eprintln!("metrics on http://{bound}/metrics");
             }
-            let all = options.peers.iter().map(|peer| peer.id).collect();
+            let all = options.peers().map(|(id, _)| id).collect();
             let ids = id.map_or(all, |id| vec![id]);
-            let stop = told_to_end()?.shared();
-            let serve = |id| peer::serve(id, &dir, &options, stop.clone());
+            let stop = peer::shutdown_signal()?.shared();
+            let serve = |id| peer::serve(id, new, &dir, &options, stop.clone());
             let peers = ids.into_iter().map(serve);
             try_join_all(peers).await?;
         }
-        Command::Read => println!("{}", Client::connect(&options).await?.read().await?.value),
+        Command::Read => {
+            let client = Client::connect(&options).await?;
+            println!("{}", client.read().await?.value);
+            client.shutdown().await;
+        }
         Command::Write { value } => {
-            Client::connect(&options).await?.write(value).await?;
+            let mut client = Client::connect(&options).await?;
+            client.write(value).await?;
+            client.shutdown().await;
         }
     }
     Ok(())

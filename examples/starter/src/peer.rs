@@ -1,36 +1,39 @@
-//! One peer, with its state on disk.
+//! A peer's startup and shutdown.
 
 use std::error::Error;
-use std::fs;
 use std::path::Path;
+use std::{fs, io};
 
 use gorums_runtime::System;
 use gorums_runtime::server::Router;
-use harness::store::{Owner, Store};
+use gorums_store::{Owner, Store};
 
 use crate::Options;
 use crate::register::register_gorums::RegisterReplicaServer;
 use crate::replica::Replica;
 
-/// Serves until `stop` completes.
+/// Runs peer `id` until `stop` completes.
 pub async fn serve(
     id: u32,
+    is_new: bool,
     dir: &Path,
     options: &Options,
     stop: impl Future<Output = ()>,
 ) -> Result<(), Box<dyn Error>> {
-    fs::create_dir_all(dir)?;
+    fs::create_dir_all(dir).map_err(|error| format!("cannot create {}: {error}", dir.display()))?;
     let owner = Owner {
         system: "starter",
         member: id,
         founders: Vec::new(),
-        replacement: "read the value while the other peers are up, and start a peer with a new id, which replaces this one in all \
-                      --peers",
+        replacement: "run `read` while all other peers are up, and then replace this peer in every --peers list with one \
+                      that has a new id",
     };
     let store = Store::open(dir.join(format!("{id}.redb")), owner)?;
+    if is_new {
+        store.declare_new()?;
+    }
 
-    let peers = options.peers.iter().map(|peer| (peer.id, &*peer.address));
-    let system = System::builder(id, peers);
+    let system = System::builder(id, options.peers());
     #[cfg(feature = "tls")]
     let system = match &options.tls {
         Some(dir) => system.tls(crate::tls::credentials(dir, &format!("node-{id}.pem"))?),
@@ -45,15 +48,39 @@ pub async fn serve(
     #[cfg(feature = "metrics")]
     let services = services.metrics(&crate::metrics::METRICS);
 
-    // The state is good: from now on it is written. Calls are answered once the other peers do not remember a later one.
-    store.begin(system.configuration().node_ids())?;
+    store.start()?;
     let running = system.serve(services)?;
+    // The handlers wait until the other peers have confirmed that this file is not outdated.
     store.meet(&system).await?;
     println!("peer {id} serves");
     tokio::select! {
         () = stop => {}
         lost = store.watch(&system) => return Err(lost.into()),
     }
-    // Calls in flight end first.
+    // Let the calls in flight finish.
     Ok(running.stop().await?)
+}
+
+/// Returns a future that completes on SIGINT or SIGTERM.
+#[cfg(unix)]
+pub fn shutdown_signal() -> io::Result<impl Future<Output = ()>> {
+    use tokio::signal::unix::{SignalKind, signal};
+
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    Ok(async move {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+    })
+}
+
+/// Returns a future that completes on Ctrl-C.
+#[cfg(windows)]
+pub fn shutdown_signal() -> io::Result<impl Future<Output = ()>> {
+    let mut ctrl_c = tokio::signal::windows::ctrl_c()?;
+    Ok(async move {
+        ctrl_c.recv().await;
+    })
 }

@@ -1,4 +1,4 @@
-//! What a peer does with the calls of clients.
+//! A peer's state and handlers.
 
 use std::error::Error;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use gorums_runtime::Context;
 use gorums_runtime::prost::Message;
 use gorums_runtime::tonic::Status;
-use harness::disk::{Batch, Disk, DiskFailed};
+use gorums_store::{Batch, Disk, DiskFailed};
 
 use crate::register::register_gorums::RegisterReplica;
 use crate::register::{ReadRequest, State, WriteResponse};
@@ -14,21 +14,21 @@ use crate::register::{ReadRequest, State, WriteResponse};
 /// The key of the state on disk.
 const STATE: &str = "state";
 
-/// Keeps the newest state.
+/// A replica that stores the newest state it has received.
 pub struct Replica {
     state: Mutex<State>,
     disk: Disk,
 }
 
 impl State {
-    /// The newest state has the greatest.
+    /// Returns a sort key that is greater for newer states.
     pub fn order(&self) -> (u64, u64) {
         (self.number, self.writer)
     }
 }
 
 impl Replica {
-    /// Goes on with what is on the disk.
+    /// Restores the state from `disk`, which can be real or simulated.
     pub fn open(disk: Disk) -> Result<Self, Box<dyn Error>> {
         let mut stored = disk.load()?.into_iter();
         let state = stored.find(|(key, _)| key == STATE.as_bytes());
@@ -44,7 +44,7 @@ impl Replica {
 
 impl RegisterReplica for Replica {
     async fn read(&self, _: &Context, _: ReadRequest) -> Result<State, Status> {
-        // Until then, this may be an old copy of the disk.
+        // Do not reply from a file that may be outdated.
         self.disk.ready().await.map_err(failed)?;
         Ok(self.state().clone())
     }
@@ -58,7 +58,7 @@ impl RegisterReplica for Replica {
             let batch = Batch::new().put(STATE, state.encode_to_vec());
             self.disk.commit(batch)
         };
-        // First the disk, then the answer.
+        // Acknowledge the write only once it would survive a crash.
         durable.await.map_err(failed)?;
         Ok(WriteResponse {})
     }

@@ -1,4 +1,4 @@
-//! TLS with the certificates in a directory. `storage certificates` of gorums-rs makes some to try it.
+//! Loads TLS credentials from a directory.
 
 use std::error::Error;
 use std::fs;
@@ -6,7 +6,7 @@ use std::path::Path;
 
 use gorums_runtime::Credentials;
 
-/// Reads the certificate and the private key in the file `own`, and the authority's certificate in `ca.pem`.
+/// Reads the certificate and the private key in the file `own`, and the CA certificate in `ca.pem`.
 pub fn credentials(dir: &Path, own: &str) -> Result<Credentials, Box<dyn Error>> {
     let read = |name: &str| {
         let path = dir.join(name);
