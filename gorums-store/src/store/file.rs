@@ -36,10 +36,10 @@ impl File {
                 return Err("it is empty".into());
             }
             let mut database = Database::builder().create_with_backend(storage)?;
-            // redb does not verify checksums on ordinary reads.
-            if !database.check_integrity()? {
-                return Err("it failed the integrity check".into());
-            }
+            // redb does not verify checksums on ordinary reads. A mismatch is an error here, because both closing and crash
+            // recovery end in a two-phase commit. `Ok(false)` is not damage: redb rebuilt its free-page map, which an
+            // interrupted open leaves outdated.
+            database.check_integrity()?;
             let label = schema::read_label(&database)?;
             schema::read_records(&database)?;
             Ok((Self::new(database), label))
