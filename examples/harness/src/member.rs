@@ -3,9 +3,11 @@
 use std::io;
 use std::time::Duration;
 
-use gorums_runtime::{Backoff, ManagerBuilder, System, SystemBuilder};
+use gorums_runtime::{Backoff, Manager, ManagerBuilder, System, SystemBuilder};
 
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
+
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns a builder for member `id` of a system, with the settings of [`attentive`].
 pub fn builder<A: Into<String>>(
@@ -21,6 +23,13 @@ pub fn attentive(manager: ManagerBuilder) -> ManagerBuilder {
     manager
         .stream_keep_alive(KEEPALIVE_INTERVAL)
         .backoff(backoff)
+}
+
+/// Lets a client's one-way calls and its requests to slow replicas finish, and closes it. Prints a warning on a timeout.
+pub async fn shutdown(manager: &Manager) {
+    if let Err(error) = manager.shutdown(SHUTDOWN_TIMEOUT).await {
+        eprintln!("warning: {error}");
+    }
 }
 
 /// Returns a future that completes on SIGINT or SIGTERM.

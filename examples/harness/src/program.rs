@@ -12,7 +12,7 @@ use gorums_store::{Disk, StoreError};
 use tokio::runtime::Runtime;
 
 use crate::cluster::{Cluster, ClusterError};
-use crate::member::attentive;
+use crate::member::{attentive, shutdown};
 use crate::peer::{self, Peer, PeerList};
 use crate::prompt::PromptError;
 use crate::serve::{Origin, Protocol, Serve, ServeError};
@@ -105,7 +105,9 @@ impl Program {
         let run_client = |peers: &[Peer]| {
             let manager = attentive(peer::manager(peers)).keep_connected();
             let manager = runtime.block_on(manager.connect_lazy())?;
-            Ok(client(&runtime, &manager, timeout)?)
+            let exit = client(&runtime, &manager, timeout);
+            runtime.block_on(shutdown(&manager));
+            Ok(exit?)
         };
         match self.mode {
             None => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use gorums_runtime::errors::ManagerError;
 use gorums_runtime::metrics::Metrics;
 use gorums_runtime::{CallOptions, Configuration, Credentials, Manager, NodeId, Transport};
-use harness::member::attentive;
+use harness::member::{self, attentive};
 use harness::peer::{self, Peer};
 use harness::prompt::Called;
 
@@ -95,6 +95,10 @@ impl Client {
 
     pub(crate) fn numbering(&self) -> Numbering {
         self.numbering
+    }
+
+    pub(crate) async fn shutdown(&self) {
+        member::shutdown(&self.manager).await;
     }
 
     fn ids(&self) -> Vec<NodeId> {

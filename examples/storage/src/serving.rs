@@ -26,7 +26,7 @@ pub(crate) async fn run(options: Serve, metrics: &Metrics) -> Result<(), Error> 
             let services = replica::services(clients, None);
             let server = Server::new(services).metrics(metrics);
             let server = server.bind(address).await?;
-            println!("serving on {}", server.address());
+            println!("serving on {}", server.listen_address());
             server.serve_until(stop).await?;
         }
         Serve {

@@ -164,6 +164,15 @@ fn errors_for_zero_based_commands_name_the_flag() {
 }
 
 #[test]
+fn one_way_writes_at_the_end_of_a_script_arrive() {
+    let replica = Replica::start();
+    let arguments = ["client", "--timeout", "5000", "--addrs", &replica.address];
+    let script: String = (0..100).map(|n| format!("mcast k {n}\n")).collect();
+    assert_eq!(text(&run(&arguments, &script).stderr), "");
+    assert_eq!(text(&run(&arguments, "qc read k\n").stdout), "k = 99\n");
+}
+
+#[test]
 fn script_may_have_a_byte_order_mark() {
     let output = run(&[], "\u{feff}qc write a b\nqc read a\n");
     assert_eq!(text(&output.stdout), "a = b (3 of 4 replicas)\na = b\n");
