@@ -40,7 +40,7 @@ fn a_script_with_a_command_that_fails_fails() {
     let output = run(
         RAFT,
         &[],
-        "gett k\nget\nmembers 9\nmembers 1=\nmembers 1 2 4=a\n",
+        "gett k\nget\nmembers 9\nmembers 1=\nmembers 1, 2,4=a\n",
     )
     .expect("it runs");
     let errors: Vec<&str> = text(&output.stderr).lines().collect();
