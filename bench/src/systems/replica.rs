@@ -51,7 +51,7 @@ pub(crate) fn serve(args: &args::Replica) -> Result<(), Error> {
             Serves::Floor => floor::serve(&system),
         };
         if let Some(store) = &store {
-            store.begin(system.configuration().node_ids())?;
+            store.start()?;
         }
         let running = system.serve(requests.of(server))?;
         let n = args.peers.len();

@@ -6,9 +6,6 @@ use std::path::{Component, Path, PathBuf};
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
-/// The pages on GitHub, by which links in the guide lead to what is not in its package.
-const ON_GITHUB: &str = "https://github.com/gorums-rs/gorums-rs/blob/main/";
-
 fn root() -> PathBuf {
     normalised(&Path::new(env!("CARGO_MANIFEST_DIR")).join(".."))
 }
@@ -103,11 +100,12 @@ fn every_link_leads_to_a_file_and_a_heading() {
         let folder = path.parent().expect("a page is in a folder");
         for link in &page.links {
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-            let target = match file.strip_prefix(ON_GITHUB) {
-                Some(file) => root().join(file),
-                None if file.contains(':') => continue,
-                None if file.is_empty() => path.to_path_buf(),
-                None => normalised(&folder.join(file)),
+            let target = if file.contains(':') {
+                continue;
+            } else if file.is_empty() {
+                path.to_path_buf()
+            } else {
+                normalised(&folder.join(file))
             };
             let has_anchor = pages
                 .get(&target)
