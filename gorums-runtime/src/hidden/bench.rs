@@ -5,7 +5,7 @@ use prost::Message;
 use tonic::Status;
 
 use crate::rpc::MethodDescriptor;
-use crate::wire::{Frame, Head, MethodName, StreamMessage};
+use crate::wire::{GrpcFrame, MessageHeader, MethodName, StreamMessage};
 
 /// The length of gRPC's prefix of a message.
 const PREFIX: usize = 5;
@@ -20,17 +20,17 @@ pub fn encode(
     method: &MethodDescriptor,
     request: &impl Message,
 ) -> Result<Encoded, Status> {
-    let head = Head {
+    let head = MessageHeader {
         number,
-        method: Some(MethodName::Of(method)),
-        ..Head::default()
+        method: Some(MethodName::Descriptor(method)),
+        ..MessageHeader::default()
     };
-    head.with(request).map(Encoded)
+    head.encode(request).map(Encoded)
 }
 
 /// An encoded request.
 #[derive(Clone, Debug)]
-pub struct Encoded(Frame);
+pub struct Encoded(GrpcFrame);
 
 impl AsRef<[u8]> for Encoded {
     fn as_ref(&self) -> &[u8] {

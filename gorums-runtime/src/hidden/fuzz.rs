@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use tonic::{Code, Status};
 
-use crate::wire::{Deframer, Head, MethodName, Received, RpcStatus, StreamMessage};
+use crate::wire::{Deframer, MessageHeader, MethodName, Received, RpcStatus, StreamMessage};
 
 /// Splits bytes into messages as both ends of a node stream do.
 #[derive(Debug)]
@@ -108,16 +108,17 @@ impl Message {
     /// exceeds gRPC's limit.
     pub fn encode(&self) -> Option<Vec<u8>> {
         let failure = self.failure.as_ref();
-        let status = failure.map(|(code, text)| RpcStatus::of(&Status::new(*code, text.as_str())));
+        let status =
+            failure.map(|(code, text)| RpcStatus::from_status(&Status::new(*code, text.as_str())));
         let entry = self.entries.first();
-        let head = Head {
+        let head = MessageHeader {
             number: self.number,
             method: Some(MethodName::Received(&self.method)),
             status: status.as_ref(),
             entry: entry.map(|(key, value)| (key.as_str(), value.as_str())),
-            ..Head::default()
+            ..MessageHeader::default()
         };
-        let frame = head.alone().ok()?;
+        let frame = head.encode_empty().ok()?;
         Some(frame.as_slice().to_vec())
     }
 }

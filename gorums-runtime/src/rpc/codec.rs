@@ -8,7 +8,7 @@ use prost::Message;
 use tonic::Status;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
-use crate::util::{Panicked, decode_error, guard};
+use crate::util::{Panicked, catch_panic, decode_error};
 
 /// A type-erased request or reply, for code such as interceptors that handles every method.
 pub struct AnyMessage(Box<dyn Erased>);
@@ -138,7 +138,7 @@ impl Decoder for AnyCodec {
 /// Decodes a reply.
 pub(crate) fn decode<R: Message + Default>(message: impl Buf) -> Result<R, Status> {
     // `Message::decode` may be user code.
-    let decoded = guard(|| R::decode(message)).map_err(|Panicked(message)| {
+    let decoded = catch_panic(|| R::decode(message)).map_err(|Panicked(message)| {
         Status::internal(format!("the reply decoder panicked: {message}"))
     })?;
     decoded.map_err(|error| {
@@ -153,7 +153,7 @@ mod tests {
     use tonic::Code;
 
     use super::*;
-    use crate::util::DECODE_ERROR;
+    use crate::util::MAX_DECODE_ERROR_BYTES;
 
     #[test]
     fn downcast_requires_matching_type() {
@@ -196,7 +196,7 @@ mod tests {
         let status = decode::<Nested>(&*bytes).expect_err("too deep");
         assert_eq!(status.code(), Code::Internal);
         let text = status.message();
-        assert!(text.len() < DECODE_ERROR + 100, "{text}");
+        assert!(text.len() < MAX_DECODE_ERROR_BYTES + 100, "{text}");
         assert!(text.contains("Nested.inner: Nested.inner"), "{text}");
         assert!(text.contains(" bytes cut] "), "{text}");
         assert!(text.ends_with("recursion limit reached"), "{text}");

@@ -70,10 +70,10 @@ impl Deadline {
     }
 
     /// Returns a future that completes at the deadline. If there is a deadline, polling requires a tokio runtime.
-    pub(crate) fn alarm(self) -> Alarm {
+    pub(crate) fn timer(self) -> DeadlineTimer {
         match self.0 {
-            Some(at) => Alarm::At(at),
-            None => Alarm::Never,
+            Some(at) => DeadlineTimer::At(at),
+            None => DeadlineTimer::Never,
         }
     }
 
@@ -94,7 +94,7 @@ impl Deadline {
 ///
 /// Repeated polls from one task are cheap, because only the first registers the timer.
 #[derive(Debug)]
-pub(crate) enum Alarm {
+pub(crate) enum DeadlineTimer {
     Never,
     At(Instant),
     Set(Timer),
@@ -143,7 +143,7 @@ fn current_runtime() -> Option<Id> {
     Handle::try_current().ok().map(|runtime| runtime.id())
 }
 
-impl Future for Alarm {
+impl Future for DeadlineTimer {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
@@ -273,7 +273,7 @@ mod tests {
         let runtime = || tokio::runtime::Runtime::new().expect("a runtime");
         let (first, other) = (runtime(), runtime());
         let deadline = Deadline::after(Some(Duration::from_millis(20)));
-        let mut alarm = deadline.alarm();
+        let mut alarm = deadline.timer();
         first.block_on(async { assert!(futures::poll!(&mut alarm).is_pending()) });
         drop(first);
         other.block_on(alarm);

@@ -12,15 +12,15 @@ const NODE_ID: &str = "gorums-node-id";
 const CLUSTER: &str = "gorums-cluster";
 
 /// The node id sent by a client that has no id but accepts reverse calls.
-pub(crate) const DYNAMIC: u32 = 0;
+pub(crate) const ANONYMOUS_NODE_ID: u32 = 0;
 
 /// Announces that a client without an id accepts reverse calls.
 pub(crate) fn accept_calls(headers: &mut HeaderMap) {
-    headers.insert(NODE_ID, HeaderValue::from(DYNAMIC));
+    headers.insert(NODE_ID, HeaderValue::from(ANONYMOUS_NODE_ID));
 }
 
 /// Copies any identity headers from `metadata` to `headers`.
-pub(crate) fn introduce_like(metadata: &HeaderMap, headers: &mut HeaderMap) {
+pub(crate) fn copy_identity(metadata: &HeaderMap, headers: &mut HeaderMap) {
     for name in [NODE_ID, CLUSTER] {
         if let Some(value) = metadata.get(name) {
             headers.insert(name, value.clone());
@@ -30,12 +30,12 @@ pub(crate) fn introduce_like(metadata: &HeaderMap, headers: &mut HeaderMap) {
 
 /// The node id and cluster name that a system member sends in its requests and responses.
 #[derive(Clone, Debug)]
-pub(crate) struct Introduction {
+pub(crate) struct LocalIdentity {
     id: NodeId,
     cluster: Option<HeaderValue>,
 }
 
-impl Introduction {
+impl LocalIdentity {
     const MAX_CLUSTER_NAME_BYTES: usize = 128;
 
     /// Creates the identity of member `id`. With a `cluster` name, members of other clusters are rejected.
@@ -94,7 +94,7 @@ fn check_node_id(expected: NodeId, headers: &HeaderMap) -> Result<(), Status> {
 }
 
 /// Returns whether `headers` carry the node id `id`.
-pub(crate) fn introduces(id: NodeId, headers: &HeaderMap) -> bool {
+pub(crate) fn has_node_id(id: NodeId, headers: &HeaderMap) -> bool {
     matches!(claimed_id(headers), Ok(Some(claimed)) if claimed == id.get())
 }
 
@@ -127,17 +127,17 @@ fn truncated(value: &HeaderValue) -> String {
 
 /// The identity that a client expects in a node's responses.
 #[derive(Clone, Debug)]
-pub(crate) struct Answerer {
+pub(crate) struct ExpectedPeer {
     /// The expected node id, or `None` to accept any.
     pub(crate) node_id: Option<NodeId>,
     /// The client's own identity if it is a system member. Nodes of other clusters are then rejected.
-    pub(crate) introduction: Option<Introduction>,
+    pub(crate) local_identity: Option<LocalIdentity>,
 }
 
-impl Answerer {
+impl ExpectedPeer {
     /// Fails if the response `headers` name another node or cluster. A response without identity headers passes.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), Status> {
-        if let Some(introduction) = &self.introduction {
+        if let Some(introduction) = &self.local_identity {
             introduction.check_cluster(headers)?;
         }
         match self.node_id {
@@ -169,16 +169,16 @@ mod tests {
     fn cluster_name_is_short_visible_ascii() {
         let id = NodeId::new(1);
         for name in ["a", "prod-1", &"x".repeat(128)] {
-            assert!(Introduction::new(id, Some(name)).is_some(), "{name}");
+            assert!(LocalIdentity::new(id, Some(name)).is_some(), "{name}");
         }
         for name in ["", "two words", "caf\u{e9}", "a\n", &"x".repeat(129)] {
-            assert!(Introduction::new(id, Some(name)).is_none(), "{name:?}");
+            assert!(LocalIdentity::new(id, Some(name)).is_none(), "{name:?}");
         }
     }
 
     #[test]
     fn only_a_different_cluster_name_is_rejected() {
-        let ours = Introduction::new(NodeId::new(1), Some("prod")).expect("a name");
+        let ours = LocalIdentity::new(NodeId::new(1), Some("prod")).expect("a name");
         assert!(ours.check_cluster(&headers(&[])).is_ok());
         assert!(ours.check_cluster(&headers(&[(CLUSTER, "prod")])).is_ok());
         let refused = ours.check_cluster(&headers(&[(CLUSTER, "test")]));
@@ -189,7 +189,7 @@ mod tests {
                 .message()
                 .contains(r#""prod", and its peer to "test""#)
         );
-        let nameless = Introduction::new(NodeId::new(1), None).expect("no name");
+        let nameless = LocalIdentity::new(NodeId::new(1), None).expect("no name");
         assert!(nameless.check_cluster(&headers(&[(CLUSTER, "x")])).is_ok());
     }
 

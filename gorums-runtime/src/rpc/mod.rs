@@ -16,15 +16,16 @@ pub use address::NodeSpec;
 pub(crate) use address::{Address, NodeAddress};
 pub use codec::AnyMessage;
 pub(crate) use codec::{AnyCodec, decode};
-pub(crate) use deadline::{Alarm, Deadline, GRPC_TIMEOUT, parse_grpc_timeout};
+pub(crate) use deadline::{Deadline, DeadlineTimer, GRPC_TIMEOUT, parse_grpc_timeout};
 pub use id::{ConfigurationId, NodeId};
 pub(crate) use identity_headers::{
-    Answerer, DYNAMIC, Introduction, accept_calls, claimed_id, introduce_like, introduces,
+    ANONYMOUS_NODE_ID, ExpectedPeer, LocalIdentity, accept_calls, claimed_id, copy_identity,
+    has_node_id,
 };
 pub(crate) use instance::{InstanceId, ProvedIdentity, ServerId};
 pub use method::{Idempotent, Method, MethodDescriptor};
 pub use outcome::CallOutcome;
-pub(crate) use outcome::{code_name, is_error_of_server, is_failure};
+pub(crate) use outcome::{code_name, is_failure, is_server_error};
 pub use request::Transport;
-pub(crate) use request::{Envelope, HandedOver, Receipt};
+pub(crate) use request::{Envelope, SendNotifier, SendResult};
 pub(crate) use size_limit::{MessageSize, Side};

@@ -79,7 +79,7 @@ pub(crate) fn code_name(code: Code) -> &'static str {
 }
 
 /// Returns whether OpenTelemetry's conventions classify `code` as a server error.
-pub(crate) fn is_error_of_server(code: Code) -> bool {
+pub(crate) fn is_server_error(code: Code) -> bool {
     matches!(
         code,
         Code::Unknown

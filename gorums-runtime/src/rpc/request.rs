@@ -29,7 +29,7 @@ impl Envelope {
         now: Instant,
     ) -> Self {
         if !M::DESCRIPTOR.streams_requests() {
-            return Self::of_one_request::<M>(metadata, deadline, now);
+            return Self::with_timeout::<M>(metadata, deadline, now);
         }
         // A request stream outlives the call that opens it, so it carries no timeout.
         Self {
@@ -41,7 +41,7 @@ impl Envelope {
     }
 
     /// Creates an envelope that sends the deadline to the nodes, even for a client-streaming method.
-    pub(crate) fn of_one_request<M: Method>(
+    pub(crate) fn with_timeout<M: Method>(
         mut metadata: Option<Arc<MetadataMap>>,
         deadline: Deadline,
         now: Instant,
@@ -75,34 +75,34 @@ impl Envelope {
 }
 
 /// The result of handing a request to the transport.
-pub(crate) type HandedOver = Result<(), Status>;
+pub(crate) type SendResult = Result<(), Status>;
 
 /// A one-shot notification that the transport has accepted a request, or failed to.
 #[derive(Clone, Debug)]
-pub(crate) struct Receipt(Arc<NotifierState>);
+pub(crate) struct SendNotifier(Arc<NotifierState>);
 
 #[derive(Debug)]
 struct NotifierState {
     /// `None` once completed.
-    sender: Mutex<Option<oneshot::Sender<HandedOver>>>,
+    sender: Mutex<Option<oneshot::Sender<SendResult>>>,
     deadline: Deadline,
 }
 
-impl Receipt {
+impl SendNotifier {
     /// Creates a notifier and its receiver.
-    pub(crate) fn new() -> (Self, oneshot::Receiver<HandedOver>) {
+    pub(crate) fn new() -> (Self, oneshot::Receiver<SendResult>) {
         Self::until(Deadline::none())
     }
 
     /// Creates a notifier for a request that must not be sent after `deadline`.
-    pub(crate) fn until(deadline: Deadline) -> (Self, oneshot::Receiver<HandedOver>) {
+    pub(crate) fn until(deadline: Deadline) -> (Self, oneshot::Receiver<SendResult>) {
         let (sender, receiver) = oneshot::channel();
         let sender = Mutex::new(Some(sender));
         (Self(Arc::new(NotifierState { sender, deadline })), receiver)
     }
 
     /// Returns whether the request's deadline has passed.
-    pub(crate) fn is_late(&self) -> bool {
+    pub(crate) fn is_expired(&self) -> bool {
         self.0.deadline.has_passed()
     }
 
@@ -113,7 +113,7 @@ impl Receipt {
     }
 
     /// Reports `outcome`. Returns `false` if an outcome was already reported.
-    pub(crate) fn sign(&self, outcome: HandedOver) -> bool {
+    pub(crate) fn complete(&self, outcome: SendResult) -> bool {
         let mut sender = self.0.sender.lock();
         let Some(sender) = sender.take() else {
             return false;

@@ -38,7 +38,7 @@ pub(crate) enum Side {
 /// The default limit of a server.
 impl Default for MessageSize {
     fn default() -> Self {
-        Self::new(Self::DEFAULT, Side::Server)
+        Self::new(Self::DEFAULT_BYTES, Side::Server)
     }
 }
 
@@ -52,7 +52,7 @@ impl fmt::Display for Side {
 }
 
 impl MessageSize {
-    pub(crate) const DEFAULT: usize = 4 * 1024 * 1024;
+    pub(crate) const DEFAULT_BYTES: usize = 4 * 1024 * 1024;
 
     /// Creates a limit of `bytes`, capped at gRPC's maximum of 4 GiB.
     pub(crate) fn new(bytes: usize, side: Side) -> Self {
@@ -60,12 +60,12 @@ impl MessageSize {
         Self { max_bytes, side }
     }
 
-    pub(crate) fn most(self) -> usize {
+    pub(crate) fn max_bytes(self) -> usize {
         self.max_bytes
     }
 
     /// Returns the limit for a whole node stream message, including its envelope.
-    pub(crate) fn most_on_stream(self) -> usize {
+    pub(crate) fn max_stream_message_bytes(self) -> usize {
         self.max_bytes.saturating_add(MAX_ENVELOPE_BYTES)
     }
 
@@ -96,7 +96,7 @@ impl MessageSize {
     ///
     /// The peer's error cannot be mistaken for ours: we never send more than our limit, so we cannot exceed an equal
     /// limit at the peer.
-    pub(crate) fn name(self, status: Status, kind: &str) -> Status {
+    pub(crate) fn explain(self, status: Status, kind: &str) -> Status {
         let message = status.message();
         match parse_size_error(message) {
             Some((bytes, limit)) if limit == self.max_bytes => self.exceeded(kind, bytes),
@@ -156,16 +156,16 @@ mod tests {
             );
             Status::out_of_range(text)
         };
-        let named = limit.name(tonic_error(4), "request");
+        let named = limit.explain(tonic_error(4), "request");
         assert_eq!(named.message(), limit.exceeded("request", 5).message());
-        let other = limit.name(tonic_error(3), "request");
+        let other = limit.explain(tonic_error(3), "request");
         assert_eq!(other.message(), tonic_error(3).message());
     }
 
     #[test]
     fn limit_is_capped_at_grpc_maximum() {
         assert_eq!(
-            MessageSize::new(usize::MAX, Side::Client).most(),
+            MessageSize::new(usize::MAX, Side::Client).max_bytes(),
             u32::MAX as usize
         );
     }

@@ -11,7 +11,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Code, ConnectError, Status, TimeoutExpired};
 
 use super::deadline::Deadline;
-use crate::util::cut;
+use crate::util::truncate;
 
 /// The header that carries the details of a status.
 const DETAILS: HeaderName = HeaderName::from_static("grpc-status-details-bin");
@@ -23,7 +23,7 @@ const TIMEOUT_EXPIRED: &str = "Timeout expired";
 pub(crate) fn unavailable(error: Box<dyn Error + Send + Sync>) -> Status {
     let cause = root_cause(&*error);
     let fits = cause.len() <= MAX_STATUS_MESSAGE_BYTES;
-    let mut status = Status::unavailable(cut(cause, MAX_STATUS_MESSAGE_BYTES));
+    let mut status = Status::unavailable(truncate(cause, MAX_STATUS_MESSAGE_BYTES));
     if fits {
         status.set_source(Arc::from(error));
     }
@@ -32,23 +32,23 @@ pub(crate) fn unavailable(error: Box<dyn Error + Send + Sync>) -> Status {
 
 /// Returns the status in a response's headers or trailers, unless it is absent or OK.
 pub(crate) fn failure(headers: &HeaderMap) -> Option<Status> {
-    of_headers(headers).filter(|status| status.code() != Code::Ok)
+    from_headers(headers).filter(|status| status.code() != Code::Ok)
 }
 
 /// Returns the status in a response's headers or trailers, if any.
-pub(crate) fn of_headers(headers: &HeaderMap) -> Option<Status> {
+pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Status> {
     headers.get(Status::GRPC_STATUS)?;
     if has_valid_details(headers) && repaired_message(headers).is_none() {
         return Status::from_header_map(headers).map(bounded);
     }
     let mut headers = headers.clone();
-    mend(&mut headers);
+    sanitize(&mut headers);
     Status::from_header_map(&headers).map(bounded)
 }
 
 /// Repairs a malformed status in `headers`. tonic 0.14 panics on details that are not base64, and loses the code if the
 /// message is not UTF-8.
-pub(crate) fn mend(headers: &mut HeaderMap) {
+pub(crate) fn sanitize(headers: &mut HeaderMap) {
     if !has_valid_details(headers) {
         headers.remove(DETAILS);
     }
@@ -82,7 +82,7 @@ fn repaired_message(headers: &HeaderMap) -> Option<String> {
 /// Maps a response that is not gRPC to a status, following [gRPC's table][table]. Returns `None` for a gRPC response.
 ///
 /// [table]: https://github.com/grpc/grpc/blob/master/doc/http-grpc-status-mapping.md
-pub(crate) fn of_http(status: StatusCode, headers: &HeaderMap) -> Option<Status> {
+pub(crate) fn from_http(status: StatusCode, headers: &HeaderMap) -> Option<Status> {
     if headers.contains_key(Status::GRPC_STATUS) {
         return None;
     }
@@ -96,7 +96,7 @@ pub(crate) fn of_http(status: StatusCode, headers: &HeaderMap) -> Option<Status>
             }
             let kind = String::from_utf8_lossy(kind);
             let text = format!("the node answered with {kind:?} instead of gRPC");
-            return Some(Status::unknown(cut(text, MAX_STATUS_MESSAGE_BYTES)));
+            return Some(Status::unknown(truncate(text, MAX_STATUS_MESSAGE_BYTES)));
         }
         StatusCode::BAD_REQUEST => Code::Internal,
         StatusCode::UNAUTHORIZED => Code::Unauthenticated,
@@ -114,7 +114,7 @@ pub(crate) fn of_http(status: StatusCode, headers: &HeaderMap) -> Option<Status>
 
 /// The delivery state of a failed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum Delivery {
     /// The request was not sent, because its connection had just closed.
     Unsent,
     /// The node did not process the request, according to a GOAWAY or REFUSED_STREAM.
@@ -126,7 +126,7 @@ pub(crate) enum Fate {
 /// The error with which h2 rejects a new request on a closed connection.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct Unsent(#[source] pub(crate) h2::Error);
+pub(crate) struct ConnectionClosed(#[source] pub(crate) h2::Error);
 
 /// Marker for the failure of a request that did not reach a handler.
 #[derive(Debug, thiserror::Error)]
@@ -153,27 +153,27 @@ pub(crate) fn may_be_handled(status: &Status) -> bool {
 }
 
 /// Returns the delivery state of a request that failed with `error` before any response.
-pub(crate) fn fate(error: &(dyn Error + 'static)) -> Fate {
+pub(crate) fn delivery(error: &(dyn Error + 'static)) -> Delivery {
     for cause in causes(error) {
-        if cause.is::<Unsent>() {
-            return Fate::Unsent;
+        if cause.is::<ConnectionClosed>() {
+            return Delivery::Unsent;
         }
         if let Some(error) = cause.downcast_ref::<h2::Error>() {
             let is_refused = error.is_go_away()
                 || (error.is_reset() && error.reason() == Some(h2::Reason::REFUSED_STREAM));
             return if error.is_remote() && is_refused {
-                Fate::Refused
+                Delivery::Refused
             } else {
-                Fate::Unknown
+                Delivery::Unknown
             };
         }
         if let Some(error) = cause.downcast_ref::<hyper::Error>()
             && error.is_canceled()
         {
-            return Fate::Unsent;
+            return Delivery::Unsent;
         }
     }
-    Fate::Unknown
+    Delivery::Unknown
 }
 
 /// Normalises the status of a failed call:
@@ -194,7 +194,7 @@ pub(crate) fn normalise(status: Status, deadline: Deadline) -> Status {
     }
     match status.source() {
         Some(_) if could_not_connect(&status) => unavailable(Box::new(status)),
-        Some(source) if is_of_transport(source) => {
+        Some(source) if is_transport_error(source) => {
             let what = if resets_stream(source) {
                 "the call's stream was reset"
             } else {
@@ -202,7 +202,7 @@ pub(crate) fn normalise(status: Status, deadline: Deadline) -> Status {
             };
             let text = format!("{what}: {}", root_cause(source));
             let fits = text.len() <= MAX_STATUS_MESSAGE_BYTES;
-            let mut lost = Status::unavailable(cut(text, MAX_STATUS_MESSAGE_BYTES));
+            let mut lost = Status::unavailable(truncate(text, MAX_STATUS_MESSAGE_BYTES));
             if fits {
                 lost.set_source(Arc::new(status));
             }
@@ -220,7 +220,7 @@ pub(crate) fn could_not_connect(status: &Status) -> bool {
 /// Returns whether `source` is a failure of the connection or of the HTTP/2 stream.
 ///
 /// Only a locally created status has a source; a status from the server has none.
-pub(crate) fn is_of_transport(source: &(dyn Error + 'static)) -> bool {
+pub(crate) fn is_transport_error(source: &(dyn Error + 'static)) -> bool {
     causes(source).any(|cause| {
         cause.is::<h2::Error>()
             || cause.is::<hyper::Error>()
@@ -339,7 +339,7 @@ fn truncate_to(status: &Status, message: usize, rest: usize) -> Status {
     };
     Status::with_details_and_metadata(
         status.code(),
-        cut(text, message),
+        truncate(text, message),
         kept_details,
         kept_metadata,
     )

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tonic::transport::Server;
 
-use crate::net::io::{MAX_FRAME, unread};
+use crate::net::io::{MAX_FRAME_BYTES, unread};
 
 /// Max streams per connection that are reset before hyper accepts them.
 ///
@@ -55,7 +55,7 @@ pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// ```
 pub fn recommended_server<L>(server: Server<L>) -> Server<L> {
     server
-        .max_frame_size(MAX_FRAME)
+        .max_frame_size(MAX_FRAME_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .http2_max_pending_accept_reset_streams(Some(MAX_PENDING_RESETS))
         .max_concurrent_streams(MAX_CONCURRENT_STREAMS)

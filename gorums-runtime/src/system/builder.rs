@@ -17,8 +17,8 @@ use crate::client::stream::ReverseService;
 use crate::net::dial::Connector;
 use crate::net::io::{BoxedConnection, Connection};
 #[cfg(feature = "_tls-any")]
-use crate::net::tls::{Credentials, PeerCertificate, Proof};
-use crate::rpc::{Introduction, NodeId};
+use crate::net::tls::{Credentials, IdentityRule, PeerCertificate};
+use crate::rpc::{LocalIdentity, NodeId};
 use crate::server::Listener;
 use crate::server::accept::Incoming;
 use crate::server::peer::{Clients, Members};
@@ -38,7 +38,7 @@ pub struct SystemBuilder {
     #[cfg(feature = "_tls-any")]
     credentials: Option<Credentials>,
     #[cfg(feature = "_tls-any")]
-    proof: Proof,
+    proof: IdentityRule,
 }
 
 impl SystemBuilder {
@@ -52,7 +52,7 @@ impl SystemBuilder {
             #[cfg(feature = "_tls-any")]
             credentials: None,
             #[cfg(feature = "_tls-any")]
-            proof: Proof::default(),
+            proof: IdentityRule::default(),
         }
     }
 
@@ -114,7 +114,7 @@ impl SystemBuilder {
         mut self,
         rule: impl Fn(&PeerCertificate) -> Option<NodeId> + Send + Sync + 'static,
     ) -> Self {
-        self.proof = Proof::Rule(Arc::new(rule));
+        self.proof = IdentityRule::Rule(Arc::new(rule));
         self
     }
 
@@ -187,7 +187,7 @@ impl SystemBuilder {
         if !self.members.iter().any(|(id, _)| *id == self.id) {
             return Err(self.not_a_member());
         }
-        let introduction = match Introduction::new(self.id, self.cluster.as_deref()) {
+        let introduction = match LocalIdentity::new(self.id, self.cluster.as_deref()) {
             Some(introduction) => introduction,
             None => {
                 return Err(SystemError::InvalidCluster {

@@ -3,7 +3,8 @@
 use super::error::SystemError;
 use crate::client::manager::Manager;
 use crate::net::tls::{
-    Claimed, Credentials, CredentialsError, Dialled, Proof, Proves, RotatingCredentials,
+    ClaimedMember, ClientTls, Credentials, CredentialsError, IdentityRule, RotatingCredentials,
+    Verify,
 };
 use crate::rpc::NodeId;
 
@@ -12,13 +13,16 @@ pub(super) struct SystemTls {
     /// The credentials of new connections, in both directions.
     pub(super) credentials: RotatingCredentials,
     /// The rule that maps certificates to ids.
-    pub(super) proof: Proof,
+    pub(super) proof: IdentityRule,
 }
 
 impl SystemTls {
     /// Checks that `credentials` have a certificate and a CA. The certificate's id is checked later, once the members
     /// are known.
-    pub(super) fn new(credentials: Credentials, proof: Proof) -> Result<Self, CredentialsError> {
+    pub(super) fn new(
+        credentials: Credentials,
+        proof: IdentityRule,
+    ) -> Result<Self, CredentialsError> {
         credentials.check_client()?;
         credentials.check_server()?;
         Ok(Self {
@@ -34,10 +38,10 @@ impl SystemTls {
     }
 
     /// Returns the TLS settings for outgoing connections.
-    pub(super) fn dialled(&self) -> Dialled {
-        Dialled {
+    pub(super) fn dialled(&self) -> ClientTls {
+        ClientTls {
             credentials: self.credentials.clone(),
-            proves: Proves::Member(self.proof.clone()),
+            verify: Verify::Member(self.proof.clone()),
         }
     }
 
@@ -56,7 +60,7 @@ impl SystemTls {
         };
         let address = node.info().address();
         let host = address.host();
-        let outcome = self.proof.check(certificate, Claimed { id, host });
+        let outcome = self.proof.check(certificate, ClaimedMember { id, host });
         outcome.map_err(|why| SystemError::Unproved { node_id: id, why })
     }
 }

@@ -15,7 +15,7 @@ macro_rules! debug_is_text {
 pub(crate) use debug_is_text;
 
 /// The length to which a decode error's text is truncated.
-pub(crate) const DECODE_ERROR: usize = 512;
+pub(crate) const MAX_DECODE_ERROR_BYTES: usize = 512;
 
 /// The fraction of a truncated text that comes from its start. The end is kept too, because errors often name their
 /// cause last.
@@ -23,12 +23,12 @@ const HEAD_FRACTION: f64 = 0.75;
 
 /// Returns the truncated text of a decode error. The full text grows with the nesting depth, which the peer controls.
 pub(crate) fn decode_error(error: &prost::DecodeError) -> String {
-    cut(error.to_string(), DECODE_ERROR)
+    truncate(error.to_string(), MAX_DECODE_ERROR_BYTES)
 }
 
 /// Truncates `text` to `max_bytes` by replacing its middle with a marker that counts the removed bytes. The marker
 /// itself is never truncated.
-pub(crate) fn cut(text: String, max_bytes: usize) -> String {
+pub(crate) fn truncate(text: String, max_bytes: usize) -> String {
     if text.len() <= max_bytes {
         return text;
     }
@@ -80,14 +80,14 @@ mod tests {
 
     #[test]
     fn short_text_is_unchanged() {
-        assert_eq!(cut("ä".repeat(50), 100), "ä".repeat(50));
-        assert_eq!(cut(String::new(), 0), "");
+        assert_eq!(truncate("ä".repeat(50), 100), "ä".repeat(50));
+        assert_eq!(truncate(String::new(), 0), "");
     }
 
     #[test]
     fn truncation_keeps_start_and_end() {
         let text = format!("begin {} end", "x".repeat(1000));
-        let short = cut(text, 60);
+        let short = truncate(text, 60);
         assert!(short.len() <= 60, "{short}");
         assert!(short.starts_with("begin xxx"), "{short}");
         assert!(short.ends_with("x end"), "{short}");
@@ -97,9 +97,9 @@ mod tests {
     #[test]
     fn truncation_respects_char_boundaries() {
         for max_bytes in 20..60 {
-            let short = cut("€".repeat(1000), max_bytes);
+            let short = truncate("€".repeat(1000), max_bytes);
             assert!(short.len() <= max_bytes.max(marker(3000).len()), "{short}");
-            assert_eq!(cut(short.clone(), max_bytes.max(short.len())), short);
+            assert_eq!(truncate(short.clone(), max_bytes.max(short.len())), short);
         }
     }
 }

@@ -9,9 +9,9 @@ mod task;
 
 pub(crate) use duration::{MAX_TIMER, timer_or};
 #[cfg(test)]
-pub(crate) use fmt::DECODE_ERROR;
-pub(crate) use fmt::{cut, debug_fields, debug_is_text, decode_error, metadata_keys};
-pub(crate) use panic::{Panicked, guard, guarded};
-pub(crate) use poll_on_wake::Seldom;
+pub(crate) use fmt::MAX_DECODE_ERROR_BYTES;
+pub(crate) use fmt::{debug_fields, debug_is_text, decode_error, metadata_keys, truncate};
+pub(crate) use panic::{Panicked, catch_panic, catch_panic_async};
+pub(crate) use poll_on_wake::PollOnWake;
 pub(crate) use sync::{Mutex, RwLock};
-pub(crate) use task::{AbortOnDrop, Keep, RuntimeWatch, Tasks};
+pub(crate) use task::{AbortOnDrop, RuntimeWatch, TaskGuard, Tasks};

@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use futures::FutureExt;
 
-use super::fmt::cut;
+use super::fmt::truncate;
 
 const MAX_PANIC_MESSAGE_BYTES: usize = 4 * 1024;
 
@@ -16,26 +16,26 @@ pub(crate) struct Panicked(pub(crate) String);
 
 /// Runs user code and catches its panic, so that only the current call fails.
 #[inline]
-pub(crate) fn guard<T>(function: impl FnOnce() -> T) -> Result<T, Panicked> {
+pub(crate) fn catch_panic<T>(function: impl FnOnce() -> T) -> Result<T, Panicked> {
     // Unwind safety: any state that the function was changing is dropped with the call.
-    catch_unwind(AssertUnwindSafe(function)).map_err(|payload| Panicked::with(&*payload))
+    catch_unwind(AssertUnwindSafe(function)).map_err(|payload| Panicked::from_payload(&*payload))
 }
 
 /// Awaits a future that runs user code, and catches its panic.
-pub(crate) async fn guarded<T>(future: impl Future<Output = T>) -> Result<T, Panicked> {
+pub(crate) async fn catch_panic_async<T>(future: impl Future<Output = T>) -> Result<T, Panicked> {
     let outcome = AssertUnwindSafe(future).catch_unwind().await;
-    outcome.map_err(|payload| Panicked::with(&*payload))
+    outcome.map_err(|payload| Panicked::from_payload(&*payload))
 }
 
 impl Panicked {
     /// Extracts the message from a panic payload.
-    pub(crate) fn with(payload: &(dyn Any + Send)) -> Self {
+    pub(crate) fn from_payload(payload: &(dyn Any + Send)) -> Self {
         let message = payload
             .downcast_ref::<&str>()
             .map(ToString::to_string)
             .or_else(|| payload.downcast_ref::<String>().cloned());
         message.map_or_else(Self::without_message, |message| {
-            Self(cut(message, MAX_PANIC_MESSAGE_BYTES))
+            Self(truncate(message, MAX_PANIC_MESSAGE_BYTES))
         })
     }
 

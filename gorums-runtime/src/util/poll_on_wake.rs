@@ -11,7 +11,7 @@ pin_project! {
     /// A future that polls its inner future once, and then only after a wake-up. This makes a rarely ready future, such
     /// as a shutdown signal, cheap to check in a busy task.
     #[derive(Debug)]
-    pub(crate) struct Seldom<F> {
+    pub(crate) struct PollOnWake<F> {
         #[pin]
         future: F,
         woken: Option<Arc<WakeFlag>>,
@@ -25,7 +25,7 @@ struct WakeFlag {
     task: Waker,
 }
 
-impl<F> Seldom<F> {
+impl<F> PollOnWake<F> {
     pub(crate) fn new(future: F) -> Self {
         Self {
             future,
@@ -34,7 +34,7 @@ impl<F> Seldom<F> {
     }
 }
 
-impl<F: Future> Future for Seldom<F> {
+impl<F: Future> Future for PollOnWake<F> {
     type Output = F::Output;
 
     #[inline]
@@ -80,7 +80,7 @@ mod tests {
     async fn inner_future_is_polled_once_per_wake() {
         let (ready, polled) = (Notify::new(), Cell::new(0));
         let mut notified = pin!(ready.notified());
-        let mut future = pin!(Seldom::new(poll_fn(|cx| {
+        let mut future = pin!(PollOnWake::new(poll_fn(|cx| {
             polled.set(polled.get() + 1);
             notified.as_mut().poll(cx)
         })));

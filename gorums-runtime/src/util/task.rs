@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::poll_on_wake::Seldom;
+use super::poll_on_wake::PollOnWake;
 
 /// The background tasks of a manager or a node: connections and detached calls.
 #[derive(Clone, Debug)]
@@ -71,7 +71,7 @@ impl Tasks {
     fn spawn_boxed(&self, mut task: BoxFuture<'static, ()>) -> AbortHandle {
         let closed = self.closed.clone();
         let until_closed = async move {
-            let mut closed = pin!(Seldom::new(closed.cancelled()));
+            let mut closed = pin!(PollOnWake::new(closed.cancelled()));
             poll_fn(|cx| match closed.as_mut().poll(cx) {
                 Poll::Ready(()) => Poll::Ready(()),
                 Poll::Pending => task.as_mut().poll(cx),
@@ -149,7 +149,9 @@ const DROP_GRACE_PERIOD: Duration = Duration::from_secs(2);
 /// A guard that keeps a node's background tasks alive. They are cancelled a grace period after the last clone is
 /// dropped, so they must not hold a clone themselves.
 #[derive(Clone, Debug)]
-pub(crate) struct Keep(#[expect(dead_code, reason = "it is held to be dropped")] Arc<GuardState>);
+pub(crate) struct TaskGuard(
+    #[expect(dead_code, reason = "it is held to be dropped")] Arc<GuardState>,
+);
 
 #[derive(Debug)]
 struct GuardState {
@@ -157,7 +159,7 @@ struct GuardState {
     _manager: RuntimeWatch,
 }
 
-impl Keep {
+impl TaskGuard {
     pub(crate) fn new(tasks: Tasks, manager: RuntimeWatch) -> Self {
         Self(Arc::new(GuardState {
             tasks,

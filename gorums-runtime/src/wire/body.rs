@@ -12,8 +12,8 @@ use http_body::Frame;
 use tokio::sync::oneshot;
 
 use super::ids::StreamNumber;
-use super::send_buffer::Burst;
-use super::send_queue::Bursts;
+use super::send_buffer::Batch;
+use super::send_queue::BatchSource;
 
 /// One or more complete, length-prefixed messages.
 ///
@@ -50,7 +50,7 @@ pub(crate) struct QueueBody<Q> {
     queue: Arc<Q>,
     stream: StreamNumber,
     /// Reused buffer, empty between polls.
-    batch: Burst,
+    batch: Batch,
 }
 
 impl<Q> QueueBody<Q> {
@@ -58,12 +58,12 @@ impl<Q> QueueBody<Q> {
         Self {
             queue,
             stream,
-            batch: Burst::default(),
+            batch: Batch::default(),
         }
     }
 }
 
-impl<Q: Bursts> MessageSource for QueueBody<Q> {
+impl<Q: BatchSource> MessageSource for QueueBody<Q> {
     fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
         while ready!(self.queue.poll_take(self.stream, &mut self.batch, cx)) {
             let bytes = self.batch.send();
@@ -75,7 +75,7 @@ impl<Q: Bursts> MessageSource for QueueBody<Q> {
     }
 }
 
-impl<Q: Bursts> http_body::Body for QueueBody<Q> {
+impl<Q: BatchSource> http_body::Body for QueueBody<Q> {
     type Data = Bytes;
     type Error = Infallible;
 
@@ -128,14 +128,14 @@ impl ReverseBody {
 
 /// A stream's own messages, interleaved with those of reverse calls. It ends when the stream's own messages end.
 #[derive(Debug)]
-pub(crate) struct CarryingBody<Q> {
+pub(crate) struct InterleavedBody<Q> {
     own: QueueBody<Q>,
     reverse: Option<ReverseBody>,
     /// The two sources alternate, so that neither starves.
     is_reverse_first: bool,
 }
 
-impl<Q> CarryingBody<Q> {
+impl<Q> InterleavedBody<Q> {
     pub(crate) fn new(own: QueueBody<Q>, reverse: Option<ReverseBody>) -> Self {
         Self {
             own,
@@ -145,7 +145,7 @@ impl<Q> CarryingBody<Q> {
     }
 }
 
-impl<Q: Bursts> MessageSource for CarryingBody<Q> {
+impl<Q: BatchSource> MessageSource for InterleavedBody<Q> {
     fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
         let Some(reverse) = &mut self.reverse else {
             return self.own.poll_messages(cx);
@@ -166,7 +166,7 @@ impl<Q: Bursts> MessageSource for CarryingBody<Q> {
     }
 }
 
-impl<Q: Bursts> http_body::Body for CarryingBody<Q> {
+impl<Q: BatchSource> http_body::Body for InterleavedBody<Q> {
     type Data = Bytes;
     type Error = Infallible;
 
@@ -184,7 +184,7 @@ mod tests {
 
     use super::*;
     use crate::wire::budget::Capacity;
-    use crate::wire::encode::Head;
+    use crate::wire::encode::MessageHeader;
     use crate::wire::reader::{Deframer, Received};
     use crate::wire::send_queue::Queue;
 
@@ -200,11 +200,11 @@ mod tests {
     }
 
     fn push(queue: &Queue, number: u64) {
-        let head = Head {
+        let head = MessageHeader {
             number,
-            ..Head::default()
+            ..MessageHeader::default()
         };
-        let frame = head.alone().expect("it is small");
+        let frame = head.encode_empty().expect("it is small");
         assert!(queue.push(&frame));
     }
 
@@ -222,7 +222,7 @@ mod tests {
         numbers
     }
 
-    fn next(body: &mut CarryingBody<Queue>) -> Poll<Option<Vec<u64>>> {
+    fn next(body: &mut InterleavedBody<Queue>) -> Poll<Option<Vec<u64>>> {
         let mut cx = Context::from_waker(Waker::noop());
         let messages = ready!(body.poll_messages(&mut cx));
         Poll::Ready(messages.map(|messages| numbers(messages.into_bytes())))
@@ -233,7 +233,7 @@ mod tests {
         let (own, own_body) = queue();
         let (reverse, reverse_queue_body) = queue();
         let (sender, reverse_body) = ReverseBody::new();
-        let mut body = CarryingBody::new(own_body, Some(reverse_body));
+        let mut body = InterleavedBody::new(own_body, Some(reverse_body));
         push(&own, 1);
         assert_eq!(next(&mut body), Poll::Ready(Some(vec![1])));
         assert_eq!(next(&mut body), Poll::Pending);
@@ -251,7 +251,7 @@ mod tests {
         let (own, own_body) = queue();
         let (reverse, reverse_queue_body) = queue();
         let (sender, reverse_body) = ReverseBody::new();
-        let mut body = CarryingBody::new(own_body, Some(reverse_body));
+        let mut body = InterleavedBody::new(own_body, Some(reverse_body));
         sender.send(Box::new(reverse_queue_body)).expect("it waits");
         push(&reverse, 5);
         reverse.close();

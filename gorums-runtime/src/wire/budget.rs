@@ -13,7 +13,7 @@ use crate::util::Mutex;
 /// A limit on the bytes queued for one peer across all its streams and calls: either unread replies or waiting
 /// requests.
 #[derive(Debug)]
-pub(crate) struct Account {
+pub(crate) struct ByteBudget {
     limit: usize,
     /// The bytes that an empty stream may queue even if the budget is exhausted.
     share: usize,
@@ -22,7 +22,7 @@ pub(crate) struct Account {
     capacity_freed: Notify,
 }
 
-impl Account {
+impl ByteBudget {
     /// Creates a budget of `limit` bytes, shared by up to `streams` streams.
     pub(crate) fn new(limit: usize, streams: usize) -> Self {
         Self {
@@ -44,7 +44,7 @@ impl Account {
     }
 
     /// Returns whether `bytes` more may be queued. `alone` means that their stream has nothing else queued.
-    pub(crate) fn has_room(&self, bytes: usize, alone: bool) -> bool {
+    pub(crate) fn has_capacity(&self, bytes: usize, alone: bool) -> bool {
         let waiting = self.bytes.load(Ordering::Acquire);
         let fits = waiting.saturating_add(bytes) <= self.limit;
         fits || waiting == 0 || (alone && bytes <= self.share)
@@ -63,7 +63,7 @@ impl Account {
     }
 
     /// Waits until usage is below the limit. Cancelling the future deregisters its waker.
-    pub(crate) async fn until_room(&self) {
+    pub(crate) async fn wait_for_capacity(&self) {
         loop {
             // Register before the check, so that no notification is missed.
             let capacity_freed = self.capacity_freed.notified();
@@ -82,7 +82,7 @@ const REPORT_STEP_BYTES: usize = 64 * 1024;
 #[derive(Debug)]
 pub(super) struct Backpressure {
     capacity: Capacity,
-    budget: Arc<Account>,
+    budget: Arc<ByteBudget>,
     /// Whether the queue is full.
     is_full: AtomicBool,
     /// Whether a task is waiting for capacity.
@@ -101,7 +101,7 @@ pub(super) struct UsageReporter {
 }
 
 impl Backpressure {
-    pub(super) fn new(capacity: Capacity, budget: Arc<Account>) -> Self {
+    pub(super) fn new(capacity: Capacity, budget: Arc<ByteBudget>) -> Self {
         Self {
             capacity,
             budget,
@@ -118,7 +118,7 @@ impl Backpressure {
     }
 
     /// Returns the budget for the peer's unread replies on all its streams.
-    pub(super) fn budget(&self) -> &Account {
+    pub(super) fn budget(&self) -> &ByteBudget {
         &self.budget
     }
 
@@ -128,7 +128,7 @@ impl Backpressure {
             let mut capacity_freed = self.capacity_freed.lock();
             let until_room = capacity_freed.get_or_insert_with(|| {
                 let budget = Arc::clone(&self.budget);
-                ReusableBoxFuture::new(async move { budget.until_room().await })
+                ReusableBoxFuture::new(async move { budget.wait_for_capacity().await })
             });
             ready!(until_room.poll(cx));
             *capacity_freed = None;
@@ -204,20 +204,20 @@ mod tests {
 
     #[test]
     fn empty_stream_always_gets_its_share() {
-        let budget = Account::new(100, 10);
-        assert!(budget.has_room(1000, false), "nothing waits anywhere");
+        let budget = ByteBudget::new(100, 10);
+        assert!(budget.has_capacity(1000, false), "nothing waits anywhere");
         budget.add(95);
-        assert!(budget.has_room(5, false) && !budget.has_room(6, false));
-        assert!(budget.has_room(10, true) && !budget.has_room(11, true));
+        assert!(budget.has_capacity(5, false) && !budget.has_capacity(6, false));
+        assert!(budget.has_capacity(10, true) && !budget.has_capacity(11, true));
     }
 
     #[tokio::test]
     async fn waiter_wakes_when_usage_falls_below_limit() {
-        let budget = Arc::new(Account::new(100, 10));
+        let budget = Arc::new(ByteBudget::new(100, 10));
         budget.add(110);
         let waiting = tokio::spawn({
             let budget = Arc::clone(&budget);
-            async move { budget.until_room().await }
+            async move { budget.wait_for_capacity().await }
         });
         tokio::task::yield_now().await;
         budget.subtract(5);
@@ -235,10 +235,10 @@ mod tests {
 
     #[test]
     fn cancelled_waiter_is_deregistered() {
-        let (budget, task) = (Account::new(100, 10), Arc::new(Task));
+        let (budget, task) = (ByteBudget::new(100, 10), Arc::new(Task));
         budget.add(100);
         let waker = Waker::from(Arc::clone(&task));
-        let mut capacity_freed = Box::pin(budget.until_room());
+        let mut capacity_freed = Box::pin(budget.wait_for_capacity());
         let polled = capacity_freed
             .as_mut()
             .poll(&mut Context::from_waker(&waker));

@@ -11,7 +11,7 @@ pub(super) const PREFIX: usize = 5;
 ///
 /// Queues copy small messages and share large ones.
 #[derive(Clone, Debug)]
-pub(crate) enum Frame {
+pub(crate) enum GrpcFrame {
     Small(Scratch),
     Large(Bytes),
 }
@@ -27,15 +27,15 @@ thread_local! {
 }
 
 /// An empty frame, without an allocation.
-impl Default for Frame {
+impl Default for GrpcFrame {
     fn default() -> Self {
         Self::Small(Scratch::default())
     }
 }
 
-impl Frame {
+impl GrpcFrame {
     /// The size up to which queues copy a message instead of sharing it.
-    pub(super) const SMALL: usize = 4 * 1024;
+    pub(super) const MAX_SMALL_BYTES: usize = 4 * 1024;
 
     /// Returns an empty frame that uses the thread's spare buffer.
     #[inline]
@@ -58,7 +58,7 @@ impl Frame {
     /// Replaces the contents with the `len` bytes that `write` appends.
     #[inline]
     pub(super) fn write(&mut self, len: usize, write: impl FnOnce(&mut Vec<u8>)) {
-        if len > Self::SMALL {
+        if len > Self::MAX_SMALL_BYTES {
             let mut bytes = Vec::with_capacity(len);
             write(&mut bytes);
             *self = Self::Large(bytes.into());
@@ -72,7 +72,7 @@ impl Frame {
                 *bytes = spare();
             }
             bytes.clear();
-            bytes.reserve(Self::SMALL);
+            bytes.reserve(Self::MAX_SMALL_BYTES);
             write(bytes);
         }
     }
@@ -86,10 +86,10 @@ impl Frame {
     }
 
     /// Releases spare capacity. Use this for a message that has to wait.
-    pub(crate) fn set_aside(self) -> Self {
+    pub(crate) fn shrink(self) -> Self {
         match self {
             // A copy has no spare capacity.
-            Self::Small(scratch) if scratch.0.capacity() >= Self::SMALL => {
+            Self::Small(scratch) if scratch.0.capacity() >= Self::MAX_SMALL_BYTES => {
                 Self::Small(scratch.clone())
             }
             frame => frame,
@@ -123,7 +123,7 @@ impl Drop for Scratch {
     #[inline]
     fn drop(&mut self) {
         // Clones have no spare capacity, and are not worth keeping.
-        if self.0.capacity() >= Frame::SMALL {
+        if self.0.capacity() >= GrpcFrame::MAX_SMALL_BYTES {
             let mut bytes = std::mem::take(&mut self.0);
             bytes.clear();
             let _ = SPARE.try_with(|spare| spare.set(bytes));
@@ -141,7 +141,7 @@ pub(crate) struct Payload<'a> {
 
 impl<'a> Payload<'a> {
     /// Wraps `bytes`, which must be a subslice of `source`.
-    pub(crate) fn of(bytes: &'a [u8], source: &'a Bytes) -> Self {
+    pub(crate) fn new(bytes: &'a [u8], source: &'a Bytes) -> Self {
         Self {
             bytes,
             source: Some(source),
@@ -149,13 +149,13 @@ impl<'a> Payload<'a> {
     }
 
     /// Wraps another subslice of the same buffer.
-    pub(super) fn beside(self, bytes: &'a [u8]) -> Self {
+    pub(super) fn with_bytes(self, bytes: &'a [u8]) -> Self {
         Self { bytes, ..self }
     }
 
     /// Wraps all of `source`.
     pub(crate) fn whole(source: &'a Bytes) -> Self {
-        Self::of(source, source)
+        Self::new(source, source)
     }
 
     /// Wraps bytes that decoding will copy.
@@ -212,16 +212,16 @@ impl Buf for Payload<'_> {
 mod tests {
     use super::*;
 
-    fn small() -> Frame {
-        let mut frame = Frame::spare();
+    fn small() -> GrpcFrame {
+        let mut frame = GrpcFrame::spare();
         frame.write(3, |bytes| bytes.extend_from_slice(b"abc"));
         frame
     }
 
-    fn memory(frame: &Frame) -> (*const u8, usize) {
+    fn memory(frame: &GrpcFrame) -> (*const u8, usize) {
         match frame {
-            Frame::Small(Scratch(bytes)) => (bytes.as_ptr(), bytes.capacity()),
-            Frame::Large(bytes) => (bytes.as_ptr(), bytes.len()),
+            GrpcFrame::Small(Scratch(bytes)) => (bytes.as_ptr(), bytes.capacity()),
+            GrpcFrame::Large(bytes) => (bytes.as_ptr(), bytes.len()),
         }
     }
 
@@ -235,7 +235,7 @@ mod tests {
     fn shrinking_releases_spare_buffer() {
         let message = small();
         let spare = memory(&message);
-        let waiting = message.set_aside();
+        let waiting = message.shrink();
         assert_eq!(waiting.as_slice(), b"abc");
         assert_eq!(memory(&waiting).1, 3);
         assert_eq!(memory(&small()), spare);
@@ -243,8 +243,8 @@ mod tests {
 
     #[test]
     fn write_replaces_previous_message() {
-        let mut frame = Frame::default();
-        for len in [3, Frame::SMALL + 1, 5] {
+        let mut frame = GrpcFrame::default();
+        for len in [3, GrpcFrame::MAX_SMALL_BYTES + 1, 5] {
             frame.write(len, |bytes| bytes.resize(len, 7));
             assert_eq!(frame.as_slice(), vec![7; len]);
         }

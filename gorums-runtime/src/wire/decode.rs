@@ -9,7 +9,9 @@ use tonic::{Code, Status};
 
 use super::buffer::Payload;
 use super::encode::END;
-use super::fields::{Entries, EntryIter, MOST_ENTRIES, MOST_ENTRY_BYTES, field, key, varint};
+use super::fields::{
+    EntryIter, MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, RawMetadata, field, key, varint,
+};
 use crate::rpc::status::{bounded, shortened};
 
 /// Further details of a received status are dropped.
@@ -34,7 +36,7 @@ struct Extras {
     /// The error, in the reply to a failed call.
     status: Option<RpcStatus>,
     /// Metadata decoded by the slow path.
-    entries: Entries,
+    entries: RawMetadata,
     entry_count: usize,
     entry_bytes: usize,
     /// Whether the metadata exceeded the limits. The excess is dropped.
@@ -117,7 +119,7 @@ impl<'a> StreamMessage<'a> {
         Some(Self {
             number,
             method,
-            payload: Payload::of(payload, source),
+            payload: Payload::new(payload, source),
             entries,
             extras: None,
         })
@@ -135,7 +137,7 @@ impl<'a> StreamMessage<'a> {
         Self {
             number: 0,
             method: &[],
-            payload: Payload::of(&[], source),
+            payload: Payload::new(&[], source),
             entries: EntryIter::NONE,
             extras: None,
         }
@@ -143,7 +145,7 @@ impl<'a> StreamMessage<'a> {
 
     /// Sets the message's status.
     pub(crate) fn failed(mut self, status: &Status) -> Self {
-        self.extras().status = Some(RpcStatus::of(status));
+        self.extras().status = Some(RpcStatus::from_status(status));
         self
     }
 
@@ -210,7 +212,7 @@ impl<'a> StreamMessage<'a> {
                     status.get_or_insert_default().read(field)?;
                 }
                 4 => self.extras().add_entry(field)?,
-                _ => self.payload = self.payload.beside(field),
+                _ => self.payload = self.payload.with_bytes(field),
             }
         }
         Ok(())
@@ -224,7 +226,7 @@ impl<'a> StreamMessage<'a> {
 /// Returns the error for excess metadata, on sending or receiving.
 pub(super) fn too_much_metadata() -> Status {
     Status::resource_exhausted(format!(
-        "the message has too much metadata: the limit is {MOST_ENTRIES} entries and {MOST_ENTRY_BYTES} bytes"
+        "the message has too much metadata: the limit is {MAX_METADATA_ENTRIES} entries and {MAX_METADATA_BYTES} bytes"
     ))
 }
 
@@ -253,7 +255,8 @@ impl Extras {
     /// Adds an entry unless the limits are exceeded. The count is limited because even an empty entry costs memory.
     fn add_entry(&mut self, entry: &[u8]) -> Result<(), DecodeError> {
         self.entry_bytes += entry.len();
-        self.has_excess |= self.entry_count >= MOST_ENTRIES || self.entry_bytes > MOST_ENTRY_BYTES;
+        self.has_excess |=
+            self.entry_count >= MAX_METADATA_ENTRIES || self.entry_bytes > MAX_METADATA_BYTES;
         if !self.has_excess {
             let MetadataEntry { key, value } = MetadataEntry::decode(entry)?;
             self.entries.push(&key, &value);
@@ -292,7 +295,7 @@ impl RpcStatus {
     }
 
     /// Converts `status` for sending, truncated in the same way as over plain gRPC.
-    pub(crate) fn of(status: &Status) -> Self {
+    pub(crate) fn from_status(status: &Status) -> Self {
         let shorter = shortened(status);
         let status = shorter.as_ref().unwrap_or(status);
         // By gRPC's convention a status' details are a `google.rpc.Status` with the same code.
@@ -393,22 +396,22 @@ mod tests {
 
     #[test]
     fn metadata_entry_count_is_limited() {
-        let at_limit = Bytes::from(entry("k", "").repeat(MOST_ENTRIES));
+        let at_limit = Bytes::from(entry("k", "").repeat(MAX_METADATA_ENTRIES));
         let message = decode(&at_limit).expect("it is well-formed");
         assert!(message.excess().is_none() && message.failure().is_none());
-        assert_eq!(message.entries().count(), MOST_ENTRIES);
+        assert_eq!(message.entries().count(), MAX_METADATA_ENTRIES);
 
-        let many = Bytes::from(entry("", "").repeat(100 * MOST_ENTRIES));
+        let many = Bytes::from(entry("", "").repeat(100 * MAX_METADATA_ENTRIES));
         let message = decode(&many).expect("it is well-formed");
         let failure = message.failure().expect("too many entries");
         assert_eq!(failure.code(), Code::ResourceExhausted);
-        assert_eq!(message.entries().count(), MOST_ENTRIES);
+        assert_eq!(message.entries().count(), MAX_METADATA_ENTRIES);
     }
 
     #[test]
     fn metadata_size_is_limited() {
         // Subtract the key, its two bytes of overhead, and the value's four.
-        let fits = "v".repeat(MOST_ENTRY_BYTES - 1 - 2 - 4);
+        let fits = "v".repeat(MAX_METADATA_BYTES - 1 - 2 - 4);
         let message = Bytes::from(entry("k", &fits));
         assert!(
             decode(&message)

@@ -5,10 +5,10 @@ use prost::encoding::{encode_varint, encoded_len_varint};
 use tonic::Status;
 use tonic::metadata::{KeyAndValueRef, MetadataMap};
 
-use super::buffer::{Frame, PREFIX};
+use super::buffer::{GrpcFrame, PREFIX};
 use super::decode::{RpcStatus, too_much_metadata};
 use super::fields::{
-    MOST_ENTRIES, MOST_ENTRY_BYTES, entry_len, field_len, key, message_len, write_entry,
+    MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, entry_len, field_len, key, message_len, write_entry,
 };
 use super::ids::CallNumber;
 use crate::rpc::{Envelope, MessageSize, MethodDescriptor};
@@ -20,7 +20,7 @@ pub(crate) const CANCEL: &str = "gorums-cancel";
 
 /// All fields of an outgoing message except its payload.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Head<'a> {
+pub(crate) struct MessageHeader<'a> {
     pub(crate) number: u64,
     /// `None` in control messages.
     pub(crate) method: Option<MethodName<'a>>,
@@ -34,17 +34,17 @@ pub(crate) struct Head<'a> {
 /// A method's full name, encoded as `package.Service.Method`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum MethodName<'a> {
-    Of(&'a MethodDescriptor),
+    Descriptor(&'a MethodDescriptor),
     /// The name from a request, already encoded.
     Received(&'a [u8]),
 }
 
-impl<'a> Head<'a> {
+impl<'a> MessageHeader<'a> {
     /// Creates the header of a request.
-    pub(crate) fn of_request(number: CallNumber, envelope: &'a Envelope) -> Self {
+    pub(crate) fn for_request(number: CallNumber, envelope: &'a Envelope) -> Self {
         Self {
             number: number.get(),
-            method: Some(MethodName::Of(envelope.method)),
+            method: Some(MethodName::Descriptor(envelope.method)),
             metadata: envelope.metadata(),
             entry: envelope.timeout(),
             ..Self::default()
@@ -52,30 +52,34 @@ impl<'a> Head<'a> {
     }
 
     /// Encodes the message with `request` as its payload. Fails if that exceeds `limit`.
-    pub(crate) fn with_request(
+    pub(crate) fn encode_request(
         &self,
         request: &impl Message,
         limit: MessageSize,
-    ) -> Result<Frame, Status> {
+    ) -> Result<GrpcFrame, Status> {
         limit.check("request", request.encoded_len())?;
-        self.with(request)
+        self.encode(request)
     }
 
     /// Encodes the message without a payload.
-    pub(crate) fn alone(&self) -> Result<Frame, Status> {
-        self.with(&())
+    pub(crate) fn encode_empty(&self) -> Result<GrpcFrame, Status> {
+        self.encode(&())
     }
 
     /// Encodes the message with `payload`.
-    pub(crate) fn with(&self, payload: &impl Message) -> Result<Frame, Status> {
-        let mut frame = Frame::spare();
+    pub(crate) fn encode(&self, payload: &impl Message) -> Result<GrpcFrame, Status> {
+        let mut frame = GrpcFrame::spare();
         self.write(payload, &mut frame)?;
         Ok(frame)
     }
 
     /// Encodes the message with `payload` into `frame`.
     #[inline]
-    pub(crate) fn write(&self, payload: &impl Message, frame: &mut Frame) -> Result<(), Status> {
+    pub(crate) fn write(
+        &self,
+        payload: &impl Message,
+        frame: &mut GrpcFrame,
+    ) -> Result<(), Status> {
         let payload_len = payload.encoded_len();
         let number = match self.number {
             0 => 0,
@@ -141,7 +145,7 @@ impl<'a> Head<'a> {
             entry_bytes += entry;
             len += message_len(entry);
         }
-        if entries > MOST_ENTRIES || entry_bytes > MOST_ENTRY_BYTES {
+        if entries > MAX_METADATA_ENTRIES || entry_bytes > MAX_METADATA_BYTES {
             return Err(too_much_metadata());
         }
         Ok(len)
@@ -175,7 +179,7 @@ impl MethodName<'_> {
     #[inline]
     fn len(&self) -> usize {
         match self {
-            Self::Of(method) => method.full_name().len(),
+            Self::Descriptor(method) => method.full_name().len(),
             Self::Received(name) => name.len(),
         }
     }
@@ -183,7 +187,7 @@ impl MethodName<'_> {
     #[inline]
     fn write(&self, frame: &mut Vec<u8>) {
         match self {
-            Self::Of(method) => {
+            Self::Descriptor(method) => {
                 // Replace the slash in `package.Service/Method`.
                 let dot = frame.len() + method.service().len();
                 frame.extend_from_slice(method.full_name().as_bytes());
@@ -246,7 +250,7 @@ mod tests {
     const READ: MethodDescriptor = MethodDescriptor::new("/proto.Storage/ReadQC");
 
     /// Checks the length prefix and returns the message after it.
-    fn message(frame: &Frame) -> &[u8] {
+    fn message(frame: &GrpcFrame) -> &[u8] {
         let (prefix, message) = frame.as_slice().split_at(PREFIX);
         assert_eq!(prefix[0], 0);
         assert_eq!(prefix[1..], (message.len() as u32).to_be_bytes());
@@ -255,19 +259,19 @@ mod tests {
 
     #[test]
     fn request_encoding_matches_go() {
-        let header = Head {
+        let header = MessageHeader {
             number: 1,
-            method: Some(MethodName::Of(&READ)),
-            ..Head::default()
+            method: Some(MethodName::Descriptor(&READ)),
+            ..MessageHeader::default()
         };
         let key = MetadataEntry {
             key: "k".to_string(),
             ..MetadataEntry::default()
         };
-        let frame = header.with(&key).expect("it is small");
+        let frame = header.encode(&key).expect("it is small");
         let recorded = b"\x08\x01\x12\x14proto.Storage.ReadQC\x2a\x03\x0a\x01k";
         assert_eq!(message(&frame), recorded);
-        let empty = header.alone().expect("it is small");
+        let empty = header.encode_empty().expect("it is small");
         assert_eq!(message(&empty), &recorded[..24]);
     }
 
@@ -279,10 +283,10 @@ mod tests {
             "raw-bin",
             tonic::metadata::MetadataValue::from_bytes(&[0, 255]),
         );
-        let status = RpcStatus::of(&Status::aborted("no"));
-        let header = Head {
+        let status = RpcStatus::from_status(&Status::aborted("no"));
+        let header = MessageHeader {
             number: 1 << 63 | 5,
-            method: Some(MethodName::Of(&READ)),
+            method: Some(MethodName::Descriptor(&READ)),
             status: Some(&status),
             metadata: Some(&metadata),
             entry: Some((END, "")),
@@ -291,7 +295,7 @@ mod tests {
             key: "k".repeat(300),
             value: String::new(),
         };
-        let frame = header.with(&payload).expect("it is small");
+        let frame = header.encode(&payload).expect("it is small");
         let bytes = Bytes::copy_from_slice(message(&frame));
         let read = StreamMessage::decode(&bytes, &bytes).expect("it is well-formed");
         assert_eq!(read.number(), header.number);
@@ -311,34 +315,43 @@ mod tests {
     #[test]
     fn protocol_entry_counts_towards_metadata_limit() {
         let mut metadata = MetadataMap::new();
-        for _ in 0..MOST_ENTRIES {
+        for _ in 0..MAX_METADATA_ENTRIES {
             metadata.append("k", "v".parse().expect("ASCII"));
         }
-        let header = Head {
+        let header = MessageHeader {
             metadata: Some(&metadata),
-            ..Head::default()
+            ..MessageHeader::default()
         };
-        header.alone().expect("as many as may be");
+        header.encode_empty().expect("as many as may be");
         let entry = Some(("grpc-timeout", "1S"));
-        let refused = Head { entry, ..header }.alone().expect_err("one more");
+        let refused = MessageHeader { entry, ..header }
+            .encode_empty()
+            .expect_err("one more");
         assert_eq!(refused.code(), tonic::Code::ResourceExhausted);
     }
 
     #[test]
     fn call_number_zero_is_omitted() {
-        assert!(message(&Head::default().alone().expect("it is small")).is_empty());
+        assert!(
+            message(
+                &MessageHeader::default()
+                    .encode_empty()
+                    .expect("it is small")
+            )
+            .is_empty()
+        );
     }
 
     #[test]
     fn length_prefix_is_correct_for_empty_fields() {
-        let status = RpcStatus::of(&Status::ok(""));
-        let header = Head {
+        let status = RpcStatus::from_status(&Status::ok(""));
+        let header = MessageHeader {
             method: Some(MethodName::Received(b"")),
             status: Some(&status),
             entry: Some(("", "")),
-            ..Head::default()
+            ..MessageHeader::default()
         };
-        let frame = header.alone().expect("it is small");
+        let frame = header.encode_empty().expect("it is small");
         assert_eq!(message(&frame), b"\x1a\x00\x22\x00");
     }
 }

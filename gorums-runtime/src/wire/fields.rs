@@ -77,23 +77,23 @@ pub(super) fn write_entry(key: &str, value: &[u8], frame: &mut Vec<u8>) {
 }
 
 /// The limit on metadata entries per message.
-pub(crate) const MOST_ENTRIES: usize = 256;
+pub(crate) const MAX_METADATA_ENTRIES: usize = 256;
 
 /// The limit on encoded metadata per message.
-pub(crate) const MOST_ENTRY_BYTES: usize = 64 * 1024;
+pub(crate) const MAX_METADATA_BYTES: usize = 64 * 1024;
 
 /// The metadata size that needs no allocation. A deadline takes 27 bytes, and a group at least 18.
 const INLINE_BYTES: usize = 48;
 
 /// A message's metadata in its protobuf encoding. Most messages have none, or only a deadline.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Entries(SmallVec<[u8; INLINE_BYTES]>);
+pub(crate) struct RawMetadata(SmallVec<[u8; INLINE_BYTES]>);
 
 /// An iterator over encoded metadata entries.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct EntryIter<'a>(&'a [u8]);
 
-impl Entries {
+impl RawMetadata {
     #[inline]
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -135,7 +135,7 @@ impl<'a> EntryIter<'a> {
             entries += 1;
             entry_bytes += entry.len;
         }
-        let fits = entries <= MOST_ENTRIES && entry_bytes <= MOST_ENTRY_BYTES;
+        let fits = entries <= MAX_METADATA_ENTRIES && entry_bytes <= MAX_METADATA_BYTES;
         fits.then(|| (Self(&bytes[..bytes.len() - rest.len()]), rest))
     }
 
@@ -148,11 +148,11 @@ impl<'a> EntryIter<'a> {
 
     /// Copies the remaining entries.
     #[inline]
-    pub(crate) fn to_entries(self) -> Entries {
+    pub(crate) fn to_entries(self) -> RawMetadata {
         if self.is_empty() {
-            Entries::default()
+            RawMetadata::default()
         } else {
-            Entries(SmallVec::from_slice(self.0))
+            RawMetadata(SmallVec::from_slice(self.0))
         }
     }
 
@@ -232,7 +232,7 @@ mod tests {
     fn entries_round_trip() {
         let long = "v".repeat(300);
         let written = [("grpc-timeout", "4999999u"), ("", ""), ("k", &long)];
-        let mut entries = Entries::default();
+        let mut entries = RawMetadata::default();
         for (key, value) in written {
             entries.push(key, value);
         }
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn deadline_entry_is_stored_inline() {
-        let mut entries = Entries::default();
+        let mut entries = RawMetadata::default();
         entries.push("grpc-timeout", "99999999m");
         assert_eq!(entries.memory(), 0);
     }

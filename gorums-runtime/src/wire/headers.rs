@@ -38,7 +38,7 @@ pub(crate) const KEEP_ALIVE: &str = "gorums-keep-alive";
 
 /// The metadata key of a head-of-line blocking notice. The value is the blocking call's number, a space, and its
 /// method.
-pub(crate) const HELD_TURN: &str = "gorums-held-turn";
+pub(crate) const BLOCKED_NOTICE: &str = "gorums-held-turn";
 
 /// The header that makes a plain gRPC stream of one-way messages report failures. If both ends send it, the response has
 /// a `google.rpc.Status` for each failed message instead of one reply.

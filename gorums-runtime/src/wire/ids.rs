@@ -48,7 +48,7 @@ impl CallNumber {
     }
 
     /// Marks the call as a reverse call.
-    pub(crate) fn of_server(self) -> Self {
+    pub(crate) fn reverse(self) -> Self {
         Self(self.0 | FROM_SERVER)
     }
 
@@ -156,7 +156,7 @@ mod tests {
         for index in [0, 1, 1 << 40] {
             let number = CallNumber::one_way(index);
             assert_eq!(number.one_way_index(), Some(index));
-            assert_eq!(number.of_server().one_way_index(), Some(index));
+            assert_eq!(number.reverse().one_way_index(), Some(index));
         }
         for number in [1, 2, 1 << 24 | 1, 1 << 63 | 1] {
             let number = CallNumber::received(number).expect("it is not 0");
@@ -164,8 +164,6 @@ mod tests {
         }
         assert_eq!(CallNumber::received(0), None);
         assert!(CallNumber::is_nested(CallNumber::call(7).nested().get()));
-        assert!(!CallNumber::is_nested(
-            CallNumber::call(7).of_server().get()
-        ));
+        assert!(!CallNumber::is_nested(CallNumber::call(7).reverse().get()));
     }
 }

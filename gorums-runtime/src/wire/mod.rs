@@ -13,15 +13,15 @@ mod send_buffer;
 mod send_queue;
 
 pub(crate) use body::{
-    AttachReverse, CarryingBody, MessageSource, QueueBody, ReverseBody, WholeMessages,
+    AttachReverse, InterleavedBody, MessageSource, QueueBody, ReverseBody, WholeMessages,
 };
-pub(crate) use budget::{Account, Capacity};
-pub(crate) use buffer::{Frame, Payload};
+pub(crate) use budget::{ByteBudget, Capacity};
+pub(crate) use buffer::{GrpcFrame, Payload};
 pub(crate) use decode::{RpcStatus, StreamMessage, replace_entries};
-pub(crate) use encode::{CANCEL, END, Head, MethodName};
-pub(crate) use fields::{Entries, MOST_ENTRIES, MOST_ENTRY_BYTES};
+pub(crate) use encode::{CANCEL, END, MessageHeader, MethodName};
+pub(crate) use fields::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, RawMetadata};
 pub(crate) use headers::{
-    ACCEPTED, CLIENT, EXTENSIONS, FAILURES, FLUSH, FLUSH_NAME, FOLLOWS, HELD_TURN, KEEP_ALIVE,
+    ACCEPTED, BLOCKED_NOTICE, CLIENT, EXTENSIONS, FAILURES, FLUSH, FLUSH_NAME, FOLLOWS, KEEP_ALIVE,
     PATH, SERVICE, STREAM,
 };
 pub(crate) use ids::{
@@ -29,6 +29,6 @@ pub(crate) use ids::{
 };
 #[cfg(any(test, feature = "_fuzz"))]
 pub(crate) use reader::Deframer;
-pub(crate) use reader::{Messages, Received};
-pub(crate) use send_buffer::Burst;
-pub(crate) use send_queue::{Bursts, Queue, QueueState};
+pub(crate) use reader::{MessageReader, Received};
+pub(crate) use send_buffer::Batch;
+pub(crate) use send_queue::{BatchSource, Queue, QueueState};

@@ -17,30 +17,30 @@ use crate::rpc::status;
 
 /// A reader of a node stream's incoming messages. It ends at the first error.
 #[derive(Debug)]
-pub(crate) struct Messages {
+pub(crate) struct MessageReader {
     /// `None` once the stream has ended.
     body: Option<Body>,
     deframer: Deframer,
     /// The arrival time of the current chunk, which may hold many messages.
-    came: Instant,
+    received_at: Instant,
     /// The total number of bytes received.
     bytes: u64,
 }
 
-impl Messages {
+impl MessageReader {
     /// Creates a reader for messages of up to `max_bytes`.
     pub(crate) fn new(body: Body, max_bytes: usize) -> Self {
         Self {
             body: Some(body),
             deframer: Deframer::new(max_bytes),
-            came: Instant::now(),
+            received_at: Instant::now(),
             bytes: 0,
         }
     }
 
     /// Returns the arrival time of the latest chunk.
-    pub(crate) fn came(&self) -> Instant {
-        self.came
+    pub(crate) fn received_at(&self) -> Instant {
+        self.received_at
     }
 
     /// Returns the total number of bytes received.
@@ -86,7 +86,7 @@ impl Messages {
             };
             match frame.into_data() {
                 Ok(bytes) => {
-                    self.came = Instant::now();
+                    self.received_at = Instant::now();
                     self.bytes += bytes.len() as u64;
                     self.deframer.push(bytes);
                     return Poll::Ready(Ok(true));
@@ -311,18 +311,18 @@ fn decode<'a>(message: &'a [u8], source: &'a Bytes) -> Received<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::encode::{Head, MethodName};
+    use crate::wire::encode::{MessageHeader, MethodName};
 
     const MAX_BYTES: usize = 2000;
 
     /// Returns a length-prefixed message with `bytes` of payload.
     fn framed(number: u64, bytes: usize) -> Bytes {
-        let head = Head {
+        let head = MessageHeader {
             number,
             method: Some(MethodName::Received(b"p.S.M")),
-            ..Head::default()
+            ..MessageHeader::default()
         };
-        let frame = head.with(&vec![7; bytes]).expect("it is small");
+        let frame = head.encode(&vec![7; bytes]).expect("it is small");
         Bytes::copy_from_slice(frame.as_slice())
     }
 

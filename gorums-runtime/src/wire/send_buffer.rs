@@ -4,15 +4,15 @@ use std::collections::{HashSet, VecDeque};
 
 use bytes::{Bytes, BytesMut};
 
-use super::buffer::{Frame, PREFIX};
+use super::buffer::{GrpcFrame, PREFIX};
 use super::ids::{CallNumber, HashCallNumber};
-use crate::rpc::Receipt;
+use crate::rpc::SendNotifier;
 
 /// The limit on a batch, unless a single message is larger. Without batching, h2 would flush each message separately.
 const MAX_BATCH_BYTES: usize = 64 * 1024;
 
 /// The initial capacity for small messages, in bytes.
-const INITIAL_CAPACITY_BYTES: usize = 2 * Frame::SMALL;
+const INITIAL_CAPACITY_BYTES: usize = 2 * GrpcFrame::MAX_SMALL_BYTES;
 
 /// The protobuf tag of the padding field.
 const PADDING_TAG: u32 = 15;
@@ -25,7 +25,7 @@ const MAX_RETAINED_ENTRIES: usize = 1024;
 /// Consecutive small messages are stored contiguously and sent without another copy. Callers and the stream's task both
 /// access this state, so it should span few cache lines.
 #[derive(Debug)]
-pub(super) struct Pending {
+pub(super) struct SendBuffer {
     /// Finished chunks. Each holds one large message, or small ones up to [`MAX_BATCH_BYTES`].
     chunks: VecDeque<Bytes>,
     /// The chunk to which small messages are appended.
@@ -35,7 +35,7 @@ pub(super) struct Pending {
     /// The call number of each message, or `None` if it cannot be cancelled.
     numbers: VecDeque<Option<CallNumber>>,
     /// The send notifiers, each with the absolute index of its message.
-    notifiers: VecDeque<(u64, Receipt)>,
+    notifiers: VecDeque<(u64, SendNotifier)>,
     /// The number of messages removed so far, which is the absolute index of the first message.
     removed: u64,
     /// The cancelled calls. Their messages are removed lazily.
@@ -44,14 +44,14 @@ pub(super) struct Pending {
 
 /// Messages that are sent together.
 #[derive(Debug, Default)]
-pub(crate) struct Burst {
+pub(crate) struct Batch {
     chunks: Vec<Bytes>,
-    notifiers: Vec<Receipt>,
+    notifiers: Vec<SendNotifier>,
     /// The size to which the batch is padded.
     min_bytes: usize,
 }
 
-impl Pending {
+impl SendBuffer {
     pub(super) fn new() -> Self {
         Self {
             chunks: VecDeque::new(),
@@ -77,9 +77,9 @@ impl Pending {
     #[inline]
     pub(super) fn push(
         &mut self,
-        frame: &Frame,
+        frame: &GrpcFrame,
         number: Option<CallNumber>,
-        notifier: Option<Receipt>,
+        notifier: Option<SendNotifier>,
     ) {
         self.add(frame.as_slice(), || frame.share(), number, notifier);
     }
@@ -91,7 +91,7 @@ impl Pending {
         bytes: &[u8],
         share: impl FnOnce() -> Bytes,
         number: Option<CallNumber>,
-        notifier: Option<Receipt>,
+        notifier: Option<SendNotifier>,
     ) {
         if let Some(notifier) = notifier {
             let before = self.removed + self.numbers.len() as u64;
@@ -99,7 +99,7 @@ impl Pending {
         }
         self.numbers.push_back(number);
         self.bytes += bytes.len();
-        let is_small = bytes.len() <= Frame::SMALL;
+        let is_small = bytes.len() <= GrpcFrame::MAX_SMALL_BYTES;
         if !is_small || self.last.len() + bytes.len() > MAX_BATCH_BYTES {
             self.finish_chunk();
         }
@@ -119,7 +119,7 @@ impl Pending {
 
     /// Moves the next messages into `batch`, skipping cancelled and expired ones.
     #[inline]
-    pub(super) fn take(&mut self, batch: &mut Burst) {
+    pub(super) fn take(&mut self, batch: &mut Batch) {
         if self.bytes <= MAX_BATCH_BYTES && self.cancelled.is_empty() && self.notifiers.is_empty() {
             self.finish_chunk();
             batch.chunks.extend(self.chunks.drain(..));
@@ -137,14 +137,14 @@ impl Pending {
     }
 
     /// The slow path of [`take`](Self::take), which inspects each message.
-    fn take_one_by_one(&mut self, batch: &mut Burst) {
+    fn take_one_by_one(&mut self, batch: &mut Batch) {
         let mut bytes = 0;
         while let Some(len) = self.next_len()
             && (bytes == 0 || bytes + len <= MAX_BATCH_BYTES)
             && let Some((message, number, notifier)) = self.pop()
         {
             bytes += len;
-            let is_late = notifier.as_ref().is_some_and(Receipt::is_late);
+            let is_late = notifier.as_ref().is_some_and(SendNotifier::is_expired);
             if !is_late && !self.is_cancelled(number) {
                 batch.chunks.push(message);
                 batch.notifiers.extend(notifier);
@@ -163,7 +163,7 @@ impl Pending {
     }
 
     /// Removes the first message.
-    fn pop(&mut self) -> Option<(Bytes, Option<CallNumber>, Option<Receipt>)> {
+    fn pop(&mut self) -> Option<(Bytes, Option<CallNumber>, Option<SendNotifier>)> {
         let len = self.next_len()?;
         let chunk = self.chunks.front_mut()?;
         let message = chunk.split_to(len);
@@ -187,7 +187,7 @@ impl Pending {
     }
 
     /// Cancels the message with this number, if it is still queued.
-    pub(super) fn withdraw(&mut self, number: CallNumber) {
+    pub(super) fn cancel(&mut self, number: CallNumber) {
         if !self.numbers.is_empty() {
             self.cancelled.insert(number);
             // Bounds the set: most of these numbers may belong to messages that have been sent.
@@ -198,7 +198,7 @@ impl Pending {
     }
 
     /// Purges cancelled messages if they may make up half of the buffer. The threshold amortises the cost of the scan.
-    pub(super) fn make_room(&mut self) {
+    pub(super) fn reclaim(&mut self) {
         if !self.cancelled.is_empty() && 2 * self.cancelled.len() >= self.numbers.len() {
             self.purge();
         }
@@ -234,13 +234,13 @@ impl Pending {
     }
 
     /// Removes all messages and returns their notifiers.
-    pub(super) fn clear(&mut self) -> Vec<Receipt> {
+    pub(super) fn clear(&mut self) -> Vec<SendNotifier> {
         let all = std::mem::replace(self, Self::new());
         all.notifiers.into_iter().map(|(_, it)| it).collect()
     }
 }
 
-impl Burst {
+impl Batch {
     /// Requests that the last message be padded until the batch has at least `min_bytes`.
     pub(crate) fn pad(&mut self, min_bytes: usize) {
         self.min_bytes = min_bytes;
@@ -249,7 +249,7 @@ impl Burst {
     /// Completes the notifiers, empties the batch and returns its bytes.
     pub(crate) fn send(&mut self) -> Bytes {
         for notifier in self.notifiers.drain(..) {
-            notifier.sign(Ok(()));
+            notifier.complete(Ok(()));
         }
         self.notifiers.shrink_to(MAX_RETAINED_ENTRIES);
         let bytes = match &self.chunks[..] {
@@ -295,13 +295,13 @@ mod tests {
     use super::*;
     use crate::rpc::Deadline;
 
-    const LARGE: usize = 2 * Frame::SMALL;
+    const LARGE: usize = 2 * GrpcFrame::MAX_SMALL_BYTES;
 
-    fn frame(text: &str) -> Frame {
-        Frame::received(text.as_bytes())
+    fn frame(text: &str) -> GrpcFrame {
+        GrpcFrame::received(text.as_bytes())
     }
 
-    fn push(buffer: &mut Pending, text: &str) {
+    fn push(buffer: &mut SendBuffer, text: &str) {
         buffer.push(&frame(text), None, None);
     }
 
@@ -310,8 +310,8 @@ mod tests {
     }
 
     /// Takes a batch and returns its messages as text.
-    fn sent(buffer: &mut Pending) -> Vec<String> {
-        let mut batch = Burst::default();
+    fn sent(buffer: &mut SendBuffer) -> Vec<String> {
+        let mut batch = Batch::default();
         buffer.take(&mut batch);
         let (bytes, mut texts) = (batch.send(), Vec::new());
         let mut rest = &bytes[..];
@@ -326,7 +326,7 @@ mod tests {
 
     #[test]
     fn small_and_large_messages_keep_their_order() {
-        let mut buffer = Pending::new();
+        let mut buffer = SendBuffer::new();
         let texts = ["a".repeat(20), "b".repeat(LARGE), "c".repeat(30)];
         for text in &texts {
             push(&mut buffer, text);
@@ -339,7 +339,7 @@ mod tests {
 
     #[test]
     fn batch_is_bounded_but_never_empty() {
-        let mut buffer = Pending::new();
+        let mut buffer = SendBuffer::new();
         let rest = MAX_BATCH_BYTES - 2 * PREFIX;
         let texts = [2 * MAX_BATCH_BYTES, rest - 10, 10, rest - 10, 11].map(|len| "a".repeat(len));
         for text in &texts {
@@ -355,21 +355,21 @@ mod tests {
     #[test]
     fn each_message_is_sent_once_in_order_or_cancelled() {
         let mut random = fastrand::Rng::with_seed(1);
-        let (mut buffer, mut model) = (Pending::new(), VecDeque::new());
+        let (mut buffer, mut model) = (SendBuffer::new(), VecDeque::new());
         for number in 1..20_000 {
             match random.usize(..16) {
                 0..12 => {
-                    let max_len = [10, 100, Frame::SMALL, LARGE][random.usize(..4)];
+                    let max_len = [10, 100, GrpcFrame::MAX_SMALL_BYTES, LARGE][random.usize(..4)];
                     let text = "a".repeat(random.usize(..max_len));
-                    let notifier = (random.usize(..8) == 0).then(|| Receipt::new().0);
+                    let notifier = (random.usize(..8) == 0).then(|| SendNotifier::new().0);
                     buffer.push(&frame(&text), Some(id(number)), notifier);
                     model.push_back((number, text));
                 }
                 12 if !model.is_empty() => {
                     let (cancelled, _) = model.remove(random.usize(..model.len())).expect("one");
-                    buffer.withdraw(id(cancelled));
+                    buffer.cancel(id(cancelled));
                 }
-                13 => buffer.make_room(),
+                13 => buffer.reclaim(),
                 _ => {
                     let texts = sent(&mut buffer);
                     let batch: Vec<_> = model.drain(..texts.len()).map(|(_, text)| text).collect();
@@ -386,21 +386,21 @@ mod tests {
 
     #[test]
     fn cancelled_messages_are_dropped() {
-        let mut buffer = Pending::new();
+        let mut buffer = SendBuffer::new();
         let large = "b".repeat(LARGE);
         let texts = ["a", &large, "c", "d", &large, "e"];
         for (number, text) in (1..).zip(texts) {
-            let (notifier, _) = Receipt::new();
+            let (notifier, _) = SendNotifier::new();
             buffer.push(&frame(text), Some(id(number)), Some(notifier));
         }
         for number in [2, 4, 7] {
-            buffer.withdraw(id(number));
+            buffer.cancel(id(number));
         }
-        buffer.make_room();
+        buffer.reclaim();
         let bytes = 4 * PREFIX + 3 + LARGE;
         assert_eq!((buffer.len(), buffer.bytes()), (4, bytes));
         for number in [1, 5] {
-            buffer.withdraw(id(number));
+            buffer.cancel(id(number));
         }
         assert_eq!(sent(&mut buffer), ["c", "e"]);
         assert_eq!((buffer.len(), buffer.bytes()), (0, 0));
@@ -408,13 +408,13 @@ mod tests {
 
     #[test]
     fn cancelled_one_way_message_is_not_sent() {
-        let mut buffer = Pending::new();
+        let mut buffer = SendBuffer::new();
         let notifiers = [1, 2].map(|number| {
-            let (notifier, taken) = Receipt::new();
+            let (notifier, taken) = SendNotifier::new();
             buffer.push(&frame("abc"), Some(id(number)), Some(notifier));
             taken
         });
-        buffer.withdraw(id(1));
+        buffer.cancel(id(1));
         assert_eq!(sent(&mut buffer), ["abc"]);
         let [cancelled, other] = notifiers.map(tokio::sync::oneshot::Receiver::blocking_recv);
         cancelled.expect_err("it was not sent");
@@ -423,10 +423,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn expired_one_way_message_is_not_sent() {
-        let mut buffer = Pending::new();
+        let mut buffer = SendBuffer::new();
         for (text, timeout) in [("a", 1), ("b", 2)] {
             let deadline = Deadline::after(Some(Duration::from_millis(timeout)));
-            let (notifier, _) = Receipt::until(deadline);
+            let (notifier, _) = SendNotifier::until(deadline);
             buffer.push(&frame(text), None, Some(notifier));
         }
         tokio::time::advance(Duration::from_millis(1)).await;
@@ -435,20 +435,20 @@ mod tests {
 
     #[test]
     fn cancellation_set_is_bounded() {
-        let mut buffer = Pending::new();
+        let mut buffer = SendBuffer::new();
         push(&mut buffer, "a");
         for number in 1..1000 {
-            buffer.withdraw(id(number));
+            buffer.cancel(id(number));
         }
         assert!(buffer.cancelled.len() <= buffer.len());
         assert_eq!(sent(&mut buffer), ["a"]);
-        buffer.withdraw(id(1));
+        buffer.cancel(id(1));
         assert!(buffer.cancelled.is_empty());
     }
 
     #[test]
     fn buffer_is_reused_between_batches() {
-        let mut buffer = Pending::new();
+        let mut buffer = SendBuffer::new();
         for _ in 0..10 * INITIAL_CAPACITY_BYTES {
             push(&mut buffer, "message");
             assert_eq!(sent(&mut buffer), ["message"]);
@@ -458,7 +458,7 @@ mod tests {
 
     #[test]
     fn memory_shrinks_after_draining() {
-        let mut buffer = Pending::new();
+        let mut buffer = SendBuffer::new();
         for _ in 0..100_000 {
             push(&mut buffer, &"a".repeat(100));
         }

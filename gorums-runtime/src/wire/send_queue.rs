@@ -9,20 +9,20 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::budget::{Account, Backpressure, Capacity, UsageReporter};
-use super::buffer::Frame;
+use super::budget::{Backpressure, ByteBudget, Capacity, UsageReporter};
+use super::buffer::GrpcFrame;
 use super::ids::{CallNumber, StreamNumber, StreamNumbers};
-use super::send_buffer::{Burst, Pending};
-use crate::rpc::Receipt;
+use super::send_buffer::{Batch, SendBuffer};
+use crate::rpc::SendNotifier;
 use crate::util::Mutex;
 
 /// A queue from which an HTTP body takes batches.
-pub(crate) trait Bursts: Debug + Send + Sync {
+pub(crate) trait BatchSource: Debug + Send + Sync {
     /// Fills `batch` with the next messages for `stream`. Returns `false` if the stream has ended.
     fn poll_take(
         &self,
         stream: StreamNumber,
-        batch: &mut Burst,
+        batch: &mut Batch,
         cx: &mut Context<'_>,
     ) -> Poll<bool>;
 }
@@ -52,7 +52,7 @@ impl Queue {
     }
 
     /// Creates a reply queue that is charged to a peer's `budget`.
-    pub(crate) fn of_replies(capacity: Capacity, budget: Arc<Account>) -> Self {
+    pub(crate) fn for_replies(capacity: Capacity, budget: Arc<ByteBudget>) -> Self {
         let backpressure = Arc::new(Backpressure::new(capacity, budget));
         let mut queue = Self::new(capacity);
         queue.state.lock().reporter = Some(UsageReporter::new(Arc::clone(&backpressure)));
@@ -62,12 +62,13 @@ impl Queue {
 
     /// Queues the reply of an admitted call, even beyond the queue's capacity. Returns `false` and drops the reply if
     /// it exceeds the peer's budget.
-    pub(crate) fn push_reply(&self, frame: &Frame) -> bool {
+    pub(crate) fn push_reply(&self, frame: &GrpcFrame) -> bool {
         let mut state = self.state.lock();
         let (bytes, alone) = (frame.as_slice().len(), state.len() == 0);
         let has_room = match &self.backpressure {
             Some(backpressure) => {
-                bytes <= Frame::SMALL || backpressure.budget().has_room(bytes, alone)
+                bytes <= GrpcFrame::MAX_SMALL_BYTES
+                    || backpressure.budget().has_capacity(bytes, alone)
             }
             None => true,
         };
@@ -80,7 +81,7 @@ impl Queue {
 
     /// Polls for capacity for the replies of further calls. An empty queue always has capacity, even if other streams
     /// have exhausted the peer's budget.
-    pub(crate) fn poll_room(&self, cx: &mut Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_capacity(&self, cx: &mut Context<'_>) -> Poll<()> {
         let Some(backpressure) = &self.backpressure else {
             return Poll::Ready(());
         };
@@ -103,17 +104,17 @@ impl Queue {
     }
 
     /// Queues a message. Returns `false` and drops it if the queue is full.
-    pub(crate) fn push(&self, frame: &Frame) -> bool {
+    pub(crate) fn push(&self, frame: &GrpcFrame) -> bool {
         self.push_within(self.capacity, frame)
     }
 
     /// Adds a control message, which may exceed the queue's capacity; see [`QueueState::push_control`].
-    pub(crate) fn push_control(&self, frame: &Frame) {
+    pub(crate) fn push_control(&self, frame: &GrpcFrame) {
         self.state.lock().push_control(frame, self.capacity);
     }
 
     /// Queues a message once the queue is at most a quarter full, which leaves capacity for senders that cannot wait.
-    pub(crate) async fn push_with_patience(&self, mut frame: Frame) {
+    pub(crate) async fn push_with_backpressure(&self, mut frame: GrpcFrame) {
         let Capacity { messages, bytes } = self.capacity;
         let quarter = Capacity {
             messages: messages.div_ceil(4),
@@ -124,14 +125,14 @@ impl Queue {
             if self.push_within(quarter, &frame) {
                 return;
             }
-            frame = frame.set_aside();
+            frame = frame.shrink();
             capacity_freed.await;
         }
     }
 
-    fn push_within(&self, capacity: Capacity, frame: &Frame) -> bool {
+    fn push_within(&self, capacity: Capacity, frame: &GrpcFrame) -> bool {
         let mut state = self.state.lock();
-        let has_room = state.make_room(capacity, frame.as_slice().len());
+        let has_room = state.ensure_capacity(capacity, frame.as_slice().len());
         if has_room {
             state.push(frame, None, None);
         }
@@ -143,23 +144,23 @@ impl Queue {
     /// drops the message if the queue is closed.
     pub(crate) fn push_one_way(
         &self,
-        frame: &Frame,
+        frame: &GrpcFrame,
         number: CallNumber,
-        notifier: Receipt,
+        notifier: SendNotifier,
     ) -> Option<bool> {
         let mut state = self.state.lock();
         if state.is_closed() {
             return None;
         }
-        let had_capacity = state.make_room(self.capacity, 0);
+        let had_capacity = state.ensure_capacity(self.capacity, 0);
         state.push(frame, Some(number), Some(notifier));
         wake_writer(state);
         Some(had_capacity)
     }
 
     /// Cancels the one-way message with this number, if it is still queued.
-    pub(crate) fn withdraw(&self, number: CallNumber) {
-        self.state.lock().withdraw(number);
+    pub(crate) fn cancel(&self, number: CallNumber) {
+        self.state.lock().cancel(number);
     }
 
     /// Returns whether the current stream has asked for messages. Before that, none can have been sent.
@@ -186,9 +187,9 @@ impl Queue {
     /// Fails all queued messages with `status`. Returns whether a caller was waiting for any of them.
     pub(crate) fn fail(&self, status: &Status) -> bool {
         let notifiers = self.state.lock().end_stream(self.streams.next());
-        let is_awaited = notifiers.iter().any(Receipt::is_awaited);
+        let is_awaited = notifiers.iter().any(SendNotifier::is_awaited);
         for notifier in notifiers {
-            notifier.sign(Err(status.clone()));
+            notifier.complete(Err(status.clone()));
         }
         self.capacity_freed.notify_waiters();
         is_awaited
@@ -198,18 +199,18 @@ impl Queue {
 /// Unlocks the queue, then wakes the task that writes to the stream.
 #[inline]
 fn wake_writer(mut state: MutexGuard<'_, QueueState>) {
-    let writer = state.take_sender();
+    let writer = state.take_writer();
     drop(state);
     if let Some(writer) = writer {
         writer.wake();
     }
 }
 
-impl Bursts for Queue {
+impl BatchSource for Queue {
     fn poll_take(
         &self,
         stream: StreamNumber,
-        batch: &mut Burst,
+        batch: &mut Batch,
         cx: &mut Context<'_>,
     ) -> Poll<bool> {
         let taken = ready!(self.state.lock().poll_take(stream, batch, cx));
@@ -226,7 +227,7 @@ const MIN_CONTROL_MESSAGES: usize = 4096;
 /// The state of a send queue, without a lock.
 #[derive(Debug)]
 pub(crate) struct QueueState {
-    buffer: Pending,
+    buffer: SendBuffer,
     /// The stream that may take messages. The queue outlives its streams.
     stream: StreamNumber,
     /// The time at which the current stream first polled the queue.
@@ -245,7 +246,7 @@ pub(crate) struct QueueState {
 impl QueueState {
     pub(crate) fn new(stream: StreamNumber) -> Self {
         Self {
-            buffer: Pending::new(),
+            buffer: SendBuffer::new(),
             stream,
             opened: None,
             closed: false,
@@ -311,7 +312,7 @@ impl QueueState {
     }
 
     /// Drops all queued messages, switches to the stream `next`, and returns the notifiers of the dropped messages.
-    pub(crate) fn end_stream(&mut self, next: StreamNumber) -> Vec<Receipt> {
+    pub(crate) fn end_stream(&mut self, next: StreamNumber) -> Vec<SendNotifier> {
         self.switch_stream(next);
         let notifiers = self.buffer.clear();
         self.report_usage();
@@ -320,16 +321,16 @@ impl QueueState {
 
     /// Returns whether a message of `bytes` fits, purging cancelled messages if necessary.
     #[inline]
-    pub(crate) fn make_room(&mut self, capacity: Capacity, bytes: usize) -> bool {
-        if self.has_room(capacity, bytes) {
+    pub(crate) fn ensure_capacity(&mut self, capacity: Capacity, bytes: usize) -> bool {
+        if self.has_capacity(capacity, bytes) {
             return true;
         }
-        self.buffer.make_room();
-        self.has_room(capacity, bytes)
+        self.buffer.reclaim();
+        self.has_capacity(capacity, bytes)
     }
 
     /// Returns whether a message of `bytes` fits. An empty queue accepts any size.
-    fn has_room(&self, capacity: Capacity, bytes: usize) -> bool {
+    fn has_capacity(&self, capacity: Capacity, bytes: usize) -> bool {
         let fits = self.buffer.len() < capacity.messages
             && self.buffer.bytes().saturating_add(bytes) <= capacity.bytes
             && !self
@@ -345,9 +346,9 @@ impl QueueState {
     #[inline]
     pub(crate) fn push(
         &mut self,
-        frame: &Frame,
+        frame: &GrpcFrame,
         number: Option<CallNumber>,
-        notifier: Option<Receipt>,
+        notifier: Option<SendNotifier>,
     ) {
         self.buffer.push(frame, number, notifier);
         self.report_usage();
@@ -355,12 +356,12 @@ impl QueueState {
 
     /// Queues a small control message, such as a cancellation, and wakes the writer. The message is dropped only if the
     /// queue is far beyond its `capacity`.
-    pub(crate) fn push_control(&mut self, frame: &Frame, capacity: Capacity) {
+    pub(crate) fn push_control(&mut self, frame: &GrpcFrame, capacity: Capacity) {
         let max_len = capacity
             .messages
             .saturating_mul(2)
             .max(MIN_CONTROL_MESSAGES);
-        if self.len() < max_len && frame.as_slice().len() <= Frame::SMALL {
+        if self.len() < max_len && frame.as_slice().len() <= GrpcFrame::MAX_SMALL_BYTES {
             self.push(frame, None, None);
             self.wake();
         }
@@ -368,13 +369,13 @@ impl QueueState {
 
     /// Takes the writer's waker. Wake it after unlocking the queue, because the writer needs the lock.
     #[inline]
-    pub(crate) fn take_sender(&mut self) -> Option<Waker> {
+    pub(crate) fn take_writer(&mut self) -> Option<Waker> {
         self.writer.take()
     }
 
     /// Cancels the message with this number, if it is still queued.
-    pub(crate) fn withdraw(&mut self, number: CallNumber) {
-        self.buffer.withdraw(number);
+    pub(crate) fn cancel(&mut self, number: CallNumber) {
+        self.buffer.cancel(number);
     }
 
     #[inline]
@@ -389,7 +390,7 @@ impl QueueState {
     pub(crate) fn poll_take(
         &mut self,
         stream: StreamNumber,
-        batch: &mut Burst,
+        batch: &mut Batch,
         cx: &mut Context<'_>,
     ) -> Poll<bool> {
         if self.stream != stream {
@@ -437,7 +438,7 @@ mod tests {
     use tokio::sync::oneshot::Receiver;
 
     use super::*;
-    use crate::rpc::HandedOver;
+    use crate::rpc::SendResult;
 
     fn queue() -> Queue {
         Queue::new(Capacity {
@@ -447,16 +448,16 @@ mod tests {
     }
 
     /// Queues a one-way message. Returns whether there was capacity, and the notifier's receiver.
-    fn push(queue: &Queue, number: u64) -> (Option<bool>, Receiver<HandedOver>) {
-        let (notifier, sent) = Receipt::new();
-        let frame = Frame::received(b"a");
+    fn push(queue: &Queue, number: u64) -> (Option<bool>, Receiver<SendResult>) {
+        let (notifier, sent) = SendNotifier::new();
+        let frame = GrpcFrame::received(b"a");
         let had_capacity = queue.push_one_way(&frame, CallNumber::one_way(number), notifier);
         (had_capacity, sent)
     }
 
     #[test]
     fn closed_queue_drains_and_rejects_new_messages() {
-        let (queue, mut batch) = (queue(), Burst::default());
+        let (queue, mut batch) = (queue(), Batch::default());
         let (had_capacity, mut sent) = push(&queue, 1);
         assert_eq!(had_capacity, Some(true));
         queue.close();
@@ -469,7 +470,7 @@ mod tests {
         assert_eq!(take(), Poll::Ready(true));
         assert!(queue.is_drained());
         assert_eq!(take(), Poll::Ready(false));
-        assert_eq!(batch.send(), Frame::received(b"a").as_slice());
+        assert_eq!(batch.send(), GrpcFrame::received(b"a").as_slice());
         assert!(sent.try_recv().expect("it is signed").is_ok());
     }
 

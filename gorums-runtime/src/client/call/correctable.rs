@@ -12,7 +12,7 @@ use super::quorum::QuorumCall;
 use super::stub::{CallArgs, Caller};
 use super::task::CallTask;
 use crate::rpc::{Method, MethodDescriptor, NodeId};
-use crate::util::{debug_fields, guarded};
+use crate::util::{catch_panic_async, debug_fields};
 
 /// A running call whose result improves as replies arrive.
 ///
@@ -225,7 +225,7 @@ impl<M: Correct<Q>, Q: Send + Sync + 'static> CorrectableCall<M, Q> {
         let receiver = progress.subscribe();
         let runtime = call.args.configuration.tasks().runtime().clone();
         let publish = async move {
-            let end = guarded(call.into_future()).await;
+            let end = catch_panic_async(call.into_future()).await;
             let end = end.unwrap_or_else(|panicked| {
                 Err(QuorumCallError::new(method, panicked.into(), 0, Vec::new()))
             });

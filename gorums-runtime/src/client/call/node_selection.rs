@@ -10,7 +10,7 @@ use tonic::Code;
 
 use crate::client::configuration::Configuration;
 use crate::client::thrifty::{Pick, Thrifty};
-use crate::rpc::{Alarm, Deadline, NodeId};
+use crate::rpc::{Deadline, DeadlineTimer, NodeId};
 
 /// The state of each node in a thrifty call.
 pub(super) struct NodeSelection {
@@ -19,7 +19,7 @@ pub(super) struct NodeSelection {
     /// Indexed like the nodes of the configuration.
     nodes: Vec<Contact>,
     /// The timer for the next node that becomes late.
-    alarm: Option<(Instant, Alarm)>,
+    alarm: Option<(Instant, DeadlineTimer)>,
 }
 
 /// The state of the request to one node.
@@ -202,7 +202,7 @@ impl NodeSelection {
         });
         let late_at = late_at.min();
         if self.alarm.as_ref().map(|(at, _)| *at) != late_at {
-            self.alarm = late_at.map(|at| (at, Deadline::at(at).alarm()));
+            self.alarm = late_at.map(|at| (at, Deadline::at(at).timer()));
         }
     }
 }

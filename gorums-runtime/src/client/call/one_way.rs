@@ -7,12 +7,12 @@ use super::error::MulticastError;
 use super::one_way_send::{PendingSend, encode};
 use super::stub::{CallArgs, Caller, NodeCaller};
 use crate::client::fan_out::{CallKind, CallScope, PerNode};
-use crate::client::nested::Withdrawal;
+use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::CallOptions;
 use crate::rpc::{CallOutcome, Envelope, Method, NodeId};
-use crate::util::{Panicked, debug_fields, guard};
+use crate::util::{Panicked, catch_panic, debug_fields};
 
 /// A started one-way call to all nodes.
 ///
@@ -93,7 +93,7 @@ impl Multicast {
                 Some((node, encoded))
             });
             // Encode all requests first, so that nothing is sent if `per_node` panics.
-            match guard(|| requests.collect::<Vec<_>>()) {
+            match catch_panic(|| requests.collect::<Vec<_>>()) {
                 Ok(requests) => call.sending = requests.into_iter().map(send).collect(),
                 Err(panic) => call.panicked = Some(panic),
             }
@@ -117,7 +117,7 @@ impl Multicast {
         self.sending.retain_mut(is_waiting);
         if !self.sending.is_empty() {
             ready!(self.scope.poll_parent_cancelled(cx));
-            let status = Withdrawal::status();
+            let status = ParentCancelled::status();
             for mut sending in self.sending.drain(..) {
                 self.scope.observer.sent(sending.node_id(), Err(&status));
                 self.failed.push(sending.cancel(status.clone()));

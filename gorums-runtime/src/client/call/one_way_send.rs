@@ -17,8 +17,8 @@ use crate::client::fan_out::Encoded;
 use crate::client::grpc::EncodedRequest;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
-use crate::client::stream::Sender;
-use crate::rpc::{Alarm, Deadline, Envelope, HandedOver, NodeId, Receipt};
+use crate::client::stream::Origin;
+use crate::rpc::{Deadline, DeadlineTimer, Envelope, NodeId, SendNotifier, SendResult};
 use crate::util::debug_fields;
 use crate::wire::{CallNumber, Queue};
 
@@ -26,7 +26,7 @@ use crate::wire::{CallNumber, Queue};
 pub(super) struct PendingSend {
     node: Node,
     start: Instant,
-    sent: oneshot::Receiver<HandedOver>,
+    sent: oneshot::Receiver<SendResult>,
     /// Whether the request was admitted without waiting for capacity.
     had_capacity: bool,
     /// `None` once the request is sent or detached.
@@ -35,7 +35,7 @@ pub(super) struct PendingSend {
 
 /// Encodes a one-way request with a new id.
 pub(super) fn encode(node: &Node, request: &impl Message, envelope: &Envelope) -> Encoded {
-    Encoded::new(node, node.stream().numbers().one_way(), request, envelope)
+    Encoded::new(node, node.stream().call_ids().one_way(), request, envelope)
 }
 
 /// A handle for cancelling an unsent request.
@@ -44,7 +44,7 @@ enum CancelHandle {
     Call(AbortHandle),
     /// The request's id, queue and deadline. The queue is that of a client-streaming RPC, or `None`
     /// for the node stream.
-    Queued(CallNumber, Option<Arc<Queue>>, Alarm),
+    Queued(CallNumber, Option<Arc<Queue>>, DeadlineTimer),
 }
 
 impl PendingSend {
@@ -52,7 +52,7 @@ impl PendingSend {
     pub(super) fn start(node: Node, request: Encoded, envelope: &Envelope) -> Self {
         let deadline = envelope.deadline;
         let start = Instant::now();
-        let (notifier, sent) = Receipt::until(deadline);
+        let (notifier, sent) = SendNotifier::until(deadline);
         let queued = match request {
             _ if node.info().is_closed() || node.info().drain.has_begun() => {
                 Err(node.info().ended())
@@ -61,13 +61,13 @@ impl PendingSend {
                 return Self::call(node, request, deadline);
             }
             Encoded::Grpc(request) => {
-                let number = node.stream().numbers().one_way();
+                let number = node.stream().call_ids().one_way();
                 let queued = request.send_message(node.message_streams(), number, notifier);
                 queued.map(|(queue, had_capacity)| (number, Some(queue), had_capacity))
             }
             Encoded::NodeStream(number, frame) => frame
                 .and_then(|frame| {
-                    let sender = Sender::OneWay(number, notifier);
+                    let sender = Origin::OneWay(number, notifier);
                     node.stream().send_or_wait(frame, sender)
                 })
                 .map(|had_capacity| (number, None, had_capacity)),
@@ -78,7 +78,7 @@ impl PendingSend {
                 start,
                 sent,
                 had_capacity,
-                cancel: Some(CancelHandle::Queued(number, queue, deadline.alarm())),
+                cancel: Some(CancelHandle::Queued(number, queue, deadline.timer())),
             },
             Err(status) => {
                 let status = node.info().fail(start, status);
@@ -89,8 +89,8 @@ impl PendingSend {
 
     /// Creates a request that has already failed with `status`.
     fn refused(node: Node, status: Status) -> Self {
-        let (notifier, sent) = Receipt::new();
-        notifier.sign(Err(status));
+        let (notifier, sent) = SendNotifier::new();
+        notifier.complete(Err(status));
         Self {
             node,
             start: Instant::now(),
@@ -102,13 +102,13 @@ impl PendingSend {
 
     /// Sends the request as a unary RPC in a background task that ends by `deadline`.
     fn call(node: Node, request: EncodedRequest, deadline: Deadline) -> Self {
-        let (notifier, sent) = Receipt::new();
+        let (notifier, sent) = SendNotifier::new();
         let start = Instant::now();
-        let (link, permits) = (node.link(), Arc::clone(node.one_way_room()));
+        let (channels, permits) = (node.channels(), Arc::clone(node.one_way_permits()));
         let permit = Arc::clone(&permits).try_acquire_owned().ok();
         let had_capacity = permit.is_some();
         let mut unconfirmed = UnconfirmedCall {
-            node: node.unkept(),
+            node: node.without_guard(),
             start,
             notifier: Some(notifier.clone()),
             _drain: node.info().drain.one_way.token(),
@@ -119,7 +119,7 @@ impl PendingSend {
                 // The semaphore is never closed.
                 None => permits.acquire_owned().await.ok(),
             };
-            request.send::<()>(link, Some(notifier)).await
+            request.send::<()>(channels, Some(notifier)).await
         };
         let call = async move {
             let outcome = match deadline.instant() {
@@ -155,8 +155,10 @@ impl PendingSend {
     fn dequeue(&self) {
         match &self.cancel {
             Some(CancelHandle::Call(call)) => call.abort(),
-            Some(CancelHandle::Queued(number, Some(queue), _)) => queue.withdraw(*number),
-            Some(CancelHandle::Queued(number, None, _)) => self.node.stream().withdraw(*number),
+            Some(CancelHandle::Queued(number, Some(queue), _)) => queue.cancel(*number),
+            Some(CancelHandle::Queued(number, None, _)) => {
+                self.node.stream().cancel_one_way(*number)
+            }
             None => {}
         }
     }
@@ -180,7 +182,7 @@ impl PendingSend {
                 Err(info.fail(self.start, info.explain(status)))
             }
             (Ok(sent), _) => sent,
-            (Err(_), Some(CancelHandle::Queued(_, _, Alarm::Never))) => {
+            (Err(_), Some(CancelHandle::Queued(_, _, DeadlineTimer::Never))) => {
                 let ended = Status::unavailable("the stream to the node has ended");
                 Err(info.fail(self.start, ended))
             }
@@ -199,7 +201,7 @@ impl PendingSend {
     /// reports the loss.
     pub(super) fn detach(mut self) {
         if !self.had_capacity && self.sent.is_empty() {
-            let status = self.node.no_room_for_one_way();
+            let status = self.node.one_way_dropped();
             self.node.info().observations.meter().drop_call();
             self.node.fail(self.start, status);
             return;
@@ -213,7 +215,7 @@ impl PendingSend {
 
     /// Waits for the outcome in a task that does not keep the node connected.
     fn spawn(mut self) {
-        self.node = self.node.unkept();
+        self.node = self.node.without_guard();
         let tasks = self.node.tasks().clone();
         let mut detached = Detached {
             _drain: self.node.info().drain.detached.token(),
@@ -264,7 +266,7 @@ struct UnconfirmedCall {
     node: Node,
     start: Instant,
     /// `None` once the call has ended.
-    notifier: Option<Receipt>,
+    notifier: Option<SendNotifier>,
     _drain: TaskTrackerToken,
 }
 
@@ -272,7 +274,7 @@ impl UnconfirmedCall {
     fn end(&mut self, outcome: Result<(), Status>) {
         if let (Some(notifier), Err(status)) = (self.notifier.take(), outcome) {
             let info = self.node.info();
-            let was_sent = !notifier.sign(Err(info.fail(self.start, status)));
+            let was_sent = !notifier.complete(Err(info.fail(self.start, status)));
             if was_sent {
                 info.drain.record_loss(1);
             }

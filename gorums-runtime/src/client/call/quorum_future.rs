@@ -24,7 +24,7 @@ use crate::client::fan_out::{
 };
 use crate::client::node_state::NodeError;
 use crate::rpc::{CallOutcome, NodeId, Transport};
-use crate::util::{debug_fields, guard};
+use crate::util::{catch_panic, debug_fields};
 
 /// The future of a [`QuorumCall`].
 #[must_use = "a call does nothing until it is awaited"]
@@ -176,8 +176,9 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         };
         let mut lost = Vec::new();
         if selection.is_none() {
-            lost = guard(|| fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All))
-                .map_err(|panicked| fail(&mut fan_out, panicked.into()))?;
+            lost =
+                catch_panic(|| fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All))
+                    .map_err(|panicked| fail(&mut fan_out, panicked.into()))?;
             replies.skip(lost.len());
             let rest = Outstanding::new(fan_out.len(), &lost);
             if !M::reachable(&spec, &replies, &rest) {
@@ -262,7 +263,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
                         return Poll::Ready(end);
                     }
                 }
-                Poll::Ready(None) => match guard(|| self.contact_next()) {
+                Poll::Ready(None) => match catch_panic(|| self.contact_next()) {
                     Ok(true) if self.is_reachable() => {}
                     Ok(_) => return Poll::Ready(Err(self.undecided().into())),
                     Err(panicked) => return Poll::Ready(Err(panicked.into())),
@@ -303,7 +304,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
             return Poll::Pending;
         };
         let nodes = ready!(thrifty.selection.poll_late(cx));
-        let contacted = guard(|| self.contact(nodes));
+        let contacted = catch_panic(|| self.contact(nodes));
         Poll::Ready(contacted.map_err(Undecided::from))
     }
 
@@ -345,7 +346,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
     /// Runs the quorum function. Returns `Some` if it decides or panics.
     fn decide(&mut self) -> Option<End<M::Output>> {
         let decision =
-            guard(|| M::decide(Tally::new(&*self.spec, &self.request, &mut self.replies)));
+            catch_panic(|| M::decide(Tally::new(&*self.spec, &self.request, &mut self.replies)));
         decision.map_err(Undecided::from).transpose()
     }
 
@@ -369,7 +370,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         self.lost.push(node);
         if let Some(thrifty) = &mut self.selection {
             let nodes = thrifty.selection.lost(node, code);
-            if let Err(panicked) = guard(|| self.contact(nodes)) {
+            if let Err(panicked) = catch_panic(|| self.contact(nodes)) {
                 return Some(Err(panicked.into()));
             }
         }

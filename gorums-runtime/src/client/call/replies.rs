@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 
 use gorums_quorum::{NodeSet, QuorumSystem, Universe};
 
-use crate::client::options::{Held, ReplyLimit};
+use crate::client::options::{BufferedReplies, ReplyLimit};
 use crate::rpc::NodeId;
 
 /// The replies of a call so far, with their senders, in arrival order.
@@ -86,7 +86,7 @@ struct Streams {
     /// The size of each reply in bytes, in arrival order.
     sizes: VecDeque<usize>,
     /// The buffer usage of each node that has replied.
-    nodes: HashMap<NodeId, Held>,
+    nodes: HashMap<NodeId, BufferedReplies>,
 }
 
 /// The error for a node that has exceeded the limit on buffered replies.
@@ -411,7 +411,7 @@ impl<T> Replies<T> {
             streams
                 .nodes
                 .values_mut()
-                .for_each(|held| *held = Held::default());
+                .for_each(|held| *held = BufferedReplies::default());
         }
         std::mem::take(&mut self.replies)
     }

@@ -12,11 +12,11 @@ use super::poll_budget::PollBudget;
 use super::replies::Replies;
 use super::stub::CallArgs;
 use crate::client::fan_out::{CallKind, CallScope, FanOut, Recipients};
-use crate::client::nested::Withdrawal;
+use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::rpc::{CallOutcome, Method, NodeId};
-use crate::util::{debug_fields, guard};
+use crate::util::{catch_panic, debug_fields};
 
 /// A stream of each node's reply or error, in arrival order.
 ///
@@ -132,7 +132,7 @@ impl<M: Method> RunningResponses<M> {
             .map_err(|rejection| rejection.errors(kind))?;
         let mut fan_out = FanOut::new::<M>(configuration, options, scope);
         if let Err(panic) =
-            guard(|| fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All))
+            catch_panic(|| fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All))
         {
             fan_out.scope.end(CallOutcome::Panicked);
             let error = |node: &Node| node.info().error(Status::internal(panic.to_string()));
@@ -181,7 +181,7 @@ impl<M: Method> RunningResponses<M> {
         }
         self.budget = PollBudget::default();
         if self.fan_out.scope.poll_parent_cancelled(cx).is_ready() {
-            let errors = self.fan_out.cancel_all(Some(&Withdrawal::status()));
+            let errors = self.fan_out.cancel_all(Some(&ParentCancelled::status()));
             self.end(CallOutcome::Cancelled);
             return Poll::Ready(Err(errors));
         }

@@ -16,15 +16,15 @@ use super::stub::NodeCaller;
 use super::task::CallTask;
 use crate::client::fan_out::{CallKind, CallScope};
 use crate::client::grpc::{EncodedRequest, upload};
-use crate::client::nested::{KeptTurn, Withdrawal};
+use crate::client::nested::{BlockingCall, ParentCancelled};
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, option_methods};
-use crate::client::stream::{Event, Inbox, Mail, Request, Sender};
+use crate::client::stream::{Event, EventBatch, Origin, ReplyChannel, Request};
 use crate::rpc::status::never_sent;
 use crate::rpc::{AnyMessage, CallOutcome, Envelope, Method, Transport, decode};
 use crate::util::{Mutex, Panicked, debug_fields};
-use crate::wire::{CallNumber, Head};
+use crate::wire::{CallNumber, MessageHeader};
 
 /// A call to one node that has not started. Configure it, then await it.
 ///
@@ -153,8 +153,8 @@ impl<M: Method> NodeCall<M> {
         let is_upload = stream.is_some();
         let (sent, deadline) = (scope.started_at, scope.deadline);
         let outcome = {
-            let envelope = Envelope::of_one_request::<M>(options.metadata, deadline, sent);
-            let number = node.stream().numbers().call();
+            let envelope = Envelope::with_timeout::<M>(options.metadata, deadline, sent);
+            let number = node.stream().call_ids().call();
             let is_on_stream = !is_upload && node.transport() == Transport::NodeStream;
             let mut call = pin!(if is_on_stream {
                 Either::Left(exchange_on_stream::<M>(&node, number, &request, &envelope))
@@ -171,14 +171,14 @@ impl<M: Method> NodeCall<M> {
                 }
                 if scope.poll_deadline(cx).is_ready() {
                     return Poll::Ready(Err(if is_on_stream {
-                        node.stream().late(number, sent)
+                        node.stream().deadline_status(number, sent)
                     } else {
-                        node.link().late()
+                        node.channels().deadline_status()
                     }));
                 }
                 scope
                     .poll_parent_cancelled(cx)
-                    .map(|()| Err(Withdrawal::status()))
+                    .map(|()| Err(ParentCancelled::status()))
             })
             .await
         };
@@ -215,7 +215,7 @@ async fn exchange<M: Method>(
         let options = node.message_options();
         let Some(requests) = stream else {
             let request = EncodedRequest::new(envelope, request, options);
-            return request.send(node.link(), None).await;
+            return request.send(node.channels(), None).await;
         };
         decode(upload(node.channel(), requests.into_inner(), envelope, options).await?)
     };
@@ -333,8 +333,8 @@ pub(crate) async fn exchange_on_stream<M: Method>(
     let stream = node.stream();
     let options = node.message_options();
     let limit = options.max_message_size;
-    let frame = Head::of_request(number, envelope).with_request(request, limit)?;
-    let (channel, events) = Inbox::new(&M::DESCRIPTOR, 1, options.reply_limit);
+    let frame = MessageHeader::for_request(number, envelope).encode_request(request, limit)?;
+    let (channel, events) = ReplyChannel::new(&M::DESCRIPTOR, 1, options.reply_limit);
     let request = Request::new(&channel, 0, sent_at, false);
     let mut call = Exchange {
         node,
@@ -345,7 +345,7 @@ pub(crate) async fn exchange_on_stream<M: Method>(
         has_ended: false,
     };
     stream
-        .send_or_wait(frame, Sender::Call(number, request))
+        .send_or_wait(frame, Origin::Call(number, request))
         .map_err(|status| never_sent(&status))?;
     match std::future::poll_fn(|cx| call.poll_event(cx)).await {
         Event::Reply { reply, .. } => {
@@ -363,8 +363,8 @@ struct Exchange<'a> {
     number: CallNumber,
     sent_at: Instant,
     /// `None` only during `drop`.
-    channel: Option<Arc<Inbox>>,
-    events: Mail,
+    channel: Option<Arc<ReplyChannel>>,
+    events: EventBatch,
     has_ended: bool,
 }
 
@@ -374,11 +374,11 @@ impl Exchange<'_> {
             return Poll::Pending;
         };
         if channel.poll_take(&mut self.events, cx).is_pending() {
-            let blocking = KeptTurn::current();
+            let blocking = BlockingCall::current();
             return if blocking
-                .is_some_and(|blocking| self.node.stream().is_behind(blocking, self.sent_at))
+                .is_some_and(|blocking| self.node.stream().is_blocked_by(blocking, self.sent_at))
             {
-                Poll::Ready(Event::Failed(KeptTurn::status()))
+                Poll::Ready(Event::Failed(BlockingCall::status()))
             } else {
                 Poll::Pending
             };

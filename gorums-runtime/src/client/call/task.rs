@@ -81,7 +81,7 @@ impl<T> CallTask<T> {
         self.task = None;
         Poll::Ready(outcome.map_err(|error| {
             let panic = error.try_into_panic().ok()?;
-            Some(Panicked::with(&*panic))
+            Some(Panicked::from_payload(&*panic))
         }))
     }
 }

@@ -6,12 +6,12 @@ use tonic::Status;
 use crate::client::grpc::EncodedRequest;
 use crate::client::node::Node;
 use crate::rpc::{Envelope, Transport};
-use crate::wire::{CallNumber, Frame, Head};
+use crate::wire::{CallNumber, GrpcFrame, MessageHeader};
 
 /// A request in the encoding of its transport. An encoding error is reported when it is sent.
 #[derive(Clone)]
 pub(crate) enum Encoded {
-    NodeStream(CallNumber, Result<Frame, Status>),
+    NodeStream(CallNumber, Result<GrpcFrame, Status>),
     Grpc(EncodedRequest),
 }
 
@@ -27,8 +27,8 @@ impl Encoded {
         let options = node.message_options();
         match node.transport() {
             Transport::NodeStream => {
-                let header = Head::of_request(id, envelope);
-                Self::NodeStream(id, header.with_request(request, options.max_message_size))
+                let header = MessageHeader::for_request(id, envelope);
+                Self::NodeStream(id, header.encode_request(request, options.max_message_size))
             }
             Transport::Grpc => Self::Grpc(EncodedRequest::new(envelope, request, options)),
         }

@@ -12,7 +12,7 @@ use crate::client::grpc::{EncodedReply, EncodedRequest};
 use crate::client::node::Node;
 use crate::observe::telemetry;
 use crate::rpc::Deadline;
-use crate::util::{Panicked, guard};
+use crate::util::{Panicked, catch_panic};
 
 /// The concurrent RPCs of one call.
 pub(super) type Rpcs = FuturesUnordered<Rpc>;
@@ -38,12 +38,12 @@ impl Rpc {
         streams_replies: bool,
     ) -> Self {
         // A straggler must not keep the node connected.
-        let (node, link) = (node.unkept(), node.link());
+        let (node, channels) = (node.without_guard(), node.channels());
         let replies = if streams_replies {
-            observed(node, sent, true, request.replies(link))
+            observed(node, sent, true, request.replies(channels))
         } else {
             let drain = node.info().drain.track_call();
-            let reply = request.exchange(link, None).inspect(|_| drop(drain));
+            let reply = request.exchange(channels, None).inspect(|_| drop(drain));
             observed(node, sent, false, reply.into_stream())
         };
         Self {
@@ -97,7 +97,7 @@ impl Future for Rpc {
         let Some(replies) = &mut self.replies else {
             return Poll::Ready(None);
         };
-        let next = match guard(|| replies.poll_next_unpin(cx)) {
+        let next = match catch_panic(|| replies.poll_next_unpin(cx)) {
             Ok(next) => ready!(next).transpose(),
             Err(Panicked(message)) => {
                 let text = format!("the call panicked: {message}");

@@ -13,11 +13,11 @@ use super::encoded::Encoded;
 use super::grpc::{Rpc, Rpcs, finish};
 use crate::client::configuration::Configuration;
 use crate::client::grpc::EncodedReply;
-use crate::client::nested::KeptTurn;
+use crate::client::nested::BlockingCall;
 use crate::client::node::{Node, same_server};
 use crate::client::node_state::NodeError;
 use crate::client::options::ReplyLimit;
-use crate::client::stream::{Event, Inbox, Mail, Reply, Request, Sender};
+use crate::client::stream::{Event, EventBatch, Origin, Reply, ReplyChannel, Request};
 use crate::observe::telemetry;
 use crate::rpc::status::never_sent;
 use crate::rpc::{Deadline, Envelope, MethodDescriptor, NodeId, ServerId, Transport};
@@ -38,7 +38,7 @@ pub(super) struct InFlight {
     number: CallNumber,
     source: Source,
     /// Events taken from the reply channel but not yet processed.
-    events: Mail,
+    events: EventBatch,
     /// Whether each node has a pending request, by node index.
     is_pending: SmallVec<[bool; INLINE_NODES]>,
     /// The servers that have replied, each with the index of the node that it replied for.
@@ -53,7 +53,7 @@ pub(super) struct InFlight {
 
 /// The source of a call's replies.
 enum Source {
-    NodeStreams(Arc<Inbox>),
+    NodeStreams(Arc<ReplyChannel>),
     Grpc(Box<Rpcs>),
     /// The call has ended.
     None,
@@ -70,15 +70,15 @@ impl InFlight {
         let nodes = configuration.size();
         let (limit, number) = match configuration.any_node() {
             Some(node) => {
-                let numbers = node.stream().numbers();
+                let numbers = node.stream().call_ids();
                 (node.message_options().reply_limit, numbers.call())
             }
             None => (ReplyLimit::default(), CallNumber::call(0)),
         };
         let (source, events) = match configuration.transport() {
-            Transport::Grpc => (Source::Grpc(Box::default()), Mail::default()),
+            Transport::Grpc => (Source::Grpc(Box::default()), EventBatch::default()),
             Transport::NodeStream => {
-                let (channel, events) = Inbox::new(method, nodes, limit);
+                let (channel, events) = ReplyChannel::new(method, nodes, limit);
                 (Source::NodeStreams(channel), events)
             }
         };
@@ -179,12 +179,12 @@ impl InFlight {
             (Source::NodeStreams(channel), Encoded::NodeStream(_, frame)) => {
                 let frame = frame.as_ref().map_err(Status::clone)?;
                 let stream = node.stream();
-                if !stream.numbers().is(self.node(0).stream().numbers()) {
+                if !stream.call_ids().is(self.node(0).stream().call_ids()) {
                     let text = "the nodes of a configuration must belong to the same manager";
                     return Err(Status::failed_precondition(text));
                 }
                 let request = Request::new(channel, index, sent_at, self.streams_replies);
-                stream.send(frame, Sender::Call(self.number, request))
+                stream.send(frame, Origin::Call(self.number, request))
             }
             (Source::Grpc(rpcs), Encoded::Grpc(request)) => {
                 let request = request.clone();
@@ -313,7 +313,7 @@ impl InFlight {
                 return Poll::Pending;
             };
             if channel.poll_take(&mut self.events, cx).is_pending() {
-                return match KeptTurn::current() {
+                return match BlockingCall::current() {
                     Some(blocking) => self.poll_self_deadlock(blocking),
                     None => Poll::Pending,
                 };
@@ -324,12 +324,12 @@ impl InFlight {
     /// Detects a self-deadlock: the only pending request is addressed to this process, and is
     /// queued behind the handler that awaits it.
     #[cold]
-    fn poll_self_deadlock(&self, blocking: KeptTurn) -> Poll<(usize, Event)> {
+    fn poll_self_deadlock(&self, blocking: BlockingCall) -> Poll<(usize, Event)> {
         let mut pending = self.pending();
         match (pending.next(), pending.next()) {
-            (Some((index, node)), None) if node.stream().is_behind(blocking, self.sent) => {
+            (Some((index, node)), None) if node.stream().is_blocked_by(blocking, self.sent) => {
                 node.stream().cancel(self.number);
-                Poll::Ready((index, Event::Failed(KeptTurn::status())))
+                Poll::Ready((index, Event::Failed(BlockingCall::status())))
             }
             _ => Poll::Pending,
         }
@@ -351,7 +351,7 @@ impl InFlight {
     #[cold]
     fn release_capacity(&self, index: usize, reply: &Reply) {
         if let Source::NodeStreams(channel) = &self.source {
-            channel.note_read(index, reply.len());
+            channel.release(index, reply.len());
         }
     }
 
@@ -391,8 +391,8 @@ impl InFlight {
     fn late(&self, index: usize) -> Status {
         let node = self.node(index);
         match self.source {
-            Source::Grpc(_) => node.link().late(),
-            _ => node.stream().late(self.number, self.sent),
+            Source::Grpc(_) => node.channels().deadline_status(),
+            _ => node.stream().deadline_status(self.number, self.sent),
         }
     }
 
@@ -423,7 +423,7 @@ impl InFlight {
             Source::None => return,
         };
         for (_, node) in self.pending() {
-            node.stream().let_go(self.number, self.deadline);
+            node.stream().detach(self.number, self.deadline);
         }
         // No more events can arrive, so record those that are buffered.
         loop {
@@ -453,7 +453,7 @@ impl InFlight {
     fn detach_rpcs(&self, rpcs: Rpcs) {
         for Rpc { index, replies } in rpcs {
             if let Some(replies) = replies {
-                let node = self.node(index).unkept();
+                let node = self.node(index).without_guard();
                 let call = finish(replies, node.clone(), self.sent, self.deadline);
                 node.stragglers().push(call);
             }

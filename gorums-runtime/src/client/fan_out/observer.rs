@@ -9,7 +9,7 @@ use crate::client::node_state::NodeError;
 use crate::client::options::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 use crate::observe::metrics::CallMeter;
 use crate::rpc::{CallOutcome, NodeId};
-use crate::util::{Panicked, debug_fields, guard};
+use crate::util::{Panicked, catch_panic, debug_fields};
 
 /// The interceptors and metrics of one call. It does not allocate if there are no interceptors.
 pub(crate) struct CallObserver {
@@ -41,7 +41,7 @@ impl CallObserver {
         started: Instant,
     ) -> Result<(), Status> {
         for interceptor in interceptors {
-            let result = guard(|| interceptor.start(&mut call));
+            let result = catch_panic(|| interceptor.start(&mut call));
             if let Some(watch) = result.map_err(|panic| panicked(&panic))?? {
                 let empty = || {
                     Box::new(Watches {
@@ -118,7 +118,7 @@ impl Watches {
             rejected: None,
         };
         for watch in self.watches.iter_mut().rev() {
-            if let Err(panicked) = guard(|| watch.node(&mut outcome)) {
+            if let Err(panicked) = catch_panic(|| watch.node(&mut outcome)) {
                 outcome.reject(self::panicked(&panicked));
             }
         }
@@ -129,7 +129,7 @@ impl Watches {
         let elapsed = self.started.elapsed();
         for watch in self.watches.iter_mut().rev() {
             // The result of the call is final, so a panic can no longer fail it.
-            let _ = guard(|| watch.end(outcome, elapsed));
+            let _ = catch_panic(|| watch.end(outcome, elapsed));
         }
     }
 }

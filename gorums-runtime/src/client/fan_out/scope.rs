@@ -9,13 +9,13 @@ use tracing::span::EnteredSpan;
 
 use super::observer::CallObserver;
 use crate::client::configuration::Configuration;
-use crate::client::nested::Withdrawal;
+use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, ClientCall};
 use crate::observe::telemetry::CallSpan;
 use crate::rpc::status::never_sent;
-use crate::rpc::{Alarm, CallOutcome, Deadline, Method, MethodDescriptor};
+use crate::rpc::{CallOutcome, Deadline, DeadlineTimer, Method, MethodDescriptor};
 
 /// The deadline, parent cancellation, span, interceptors and metrics of one call.
 ///
@@ -24,8 +24,8 @@ pub(crate) struct CallScope {
     pub(crate) started_at: Instant,
     pub(crate) deadline: Deadline,
     pub(crate) observer: CallObserver,
-    timer: Alarm,
-    parent_cancelled: Withdrawal,
+    timer: DeadlineTimer,
+    parent_cancelled: ParentCancelled,
     span: CallSpan,
 }
 
@@ -68,8 +68,8 @@ impl CallScope {
             started_at,
             deadline,
             observer: CallObserver::new(meter.unwrap_or_default()),
-            timer: deadline.alarm(),
-            parent_cancelled: options.withdrawal(),
+            timer: deadline.timer(),
+            parent_cancelled: options.parent_cancelled(),
             span: kind.span(*method, options),
         }
     }
@@ -135,7 +135,7 @@ impl CallScope {
         if self.deadline.had_passed(self.started_at) {
             return Err(Rejection::DeadlineExceeded);
         }
-        if options.is_withdrawn() {
+        if options.is_parent_cancelled() {
             return Err(Rejection::ParentCancelled);
         }
         if matches!(kind, CallKind::Quorum(_))
@@ -238,7 +238,7 @@ impl Rejection {
             Self::Interceptor(status) => status.clone(),
             Self::Closed => node.info().ended(),
             Self::DeadlineExceeded => Deadline::exceeded(),
-            Self::ParentCancelled => Withdrawal::status(),
+            Self::ParentCancelled => ParentCancelled::status(),
             Self::NotIdempotent => Status::internal("the method is not declared idempotent"),
         };
         node.info().error(never_sent(&status))

@@ -15,11 +15,11 @@ use super::headers::RequestHead;
 use super::response::{replies, reply};
 use crate::client::node_state::NodeInfo;
 use crate::client::options::MessageOptions;
-use crate::net::channel::Link;
+use crate::net::channel::Channels;
 use crate::rpc::status::normalise;
-use crate::rpc::{AnyCodec, AnyMessage, Deadline, Envelope, Receipt};
+use crate::rpc::{AnyCodec, AnyMessage, Deadline, Envelope, SendNotifier};
 use crate::util::Mutex;
-use crate::wire::{CallNumber, Capacity, FAILURES, Frame, Queue, QueueBody, RpcStatus};
+use crate::wire::{CallNumber, Capacity, FAILURES, GrpcFrame, Queue, QueueBody, RpcStatus};
 
 /// The number of streams kept open between calls. It stays below the 100 concurrent streams that HTTP/2 recommends that
 /// servers allow, so that a new stream never waits for an idle one.
@@ -32,7 +32,7 @@ const MAX_STREAMS: usize = 4096;
 #[derive(Debug)]
 pub(crate) struct MessageStreams {
     info: Arc<NodeInfo>,
-    link: Link,
+    channels: Channels,
     /// The queue capacity of each stream. Beyond it, detached calls drop their messages.
     capacity: Capacity,
     /// Least recently used first.
@@ -50,10 +50,10 @@ struct MessageStream {
 
 impl MessageStreams {
     /// Creates the streams to the node of `info`; none is open yet.
-    pub(crate) fn new(info: Arc<NodeInfo>, link: Link, limit: usize) -> Self {
+    pub(crate) fn new(info: Arc<NodeInfo>, channels: Channels, limit: usize) -> Self {
         Self {
             info,
-            link,
+            channels,
             capacity: Capacity {
                 messages: limit,
                 bytes: usize::MAX,
@@ -67,9 +67,9 @@ impl MessageStreams {
     pub(super) fn send(
         &self,
         head: Arc<RequestHead>,
-        frame: &Frame,
+        frame: &GrpcFrame,
         number: CallNumber,
-        notifier: Receipt,
+        notifier: SendNotifier,
     ) -> Result<(Arc<Queue>, bool), Status> {
         let mut streams = self.streams.lock();
         let mut previous = None;
@@ -113,7 +113,9 @@ impl MessageStreams {
             info: Arc::clone(&self.info),
             start: Instant::now(),
         };
-        self.info.tasks.spawn(task.run(self.link.clone(), previous));
+        self.info
+            .tasks
+            .spawn(task.run(self.channels.clone(), previous));
         Ok((queue, true))
     }
 
@@ -157,11 +159,11 @@ struct StreamTask {
 impl StreamTask {
     /// Sends the queued messages, and reports how the stream ends. To keep the messages in order, it first waits for the end of
     /// the `previous` stream to the same handler.
-    async fn run(self, link: Link, previous: Option<CancellationToken>) {
+    async fn run(self, channels: Channels, previous: Option<CancellationToken>) {
         if let Some(previous) = previous {
             previous.cancelled().await;
         }
-        match self.answer(&link).await {
+        match self.answer(&channels).await {
             Ok(()) if self.stream.queue.is_drained() => self.stream.ended.cancel(),
             Ok(()) => self.fail(Status::unavailable(
                 "the server ended the stream of messages",
@@ -171,10 +173,10 @@ impl StreamTask {
     }
 
     /// Reports the messages that fail at the server, until the server ends the stream.
-    async fn answer(&self, link: &Link) -> Result<(), Status> {
+    async fn answer(&self, channels: &Channels) -> Result<(), Status> {
         let MessageStream { head, queue, .. } = &*self.stream;
         let body = QueueBody::new(Arc::clone(queue), queue.stream());
-        let (response, _) = head.send(link, Body::new(body)).await?;
+        let (response, _) = head.send(channels, Body::new(body)).await?;
         if !response.headers().contains_key(FAILURES) {
             return reply(response, head).await.map(drop);
         }
@@ -230,6 +232,6 @@ pub(crate) async fn upload(
     let head = RequestHead::new(envelope, Arc::clone(options));
     let (mut client, request, path) = head.open(channel, requests).await?;
     let reply = client.client_streaming(request, path, AnyCodec).await;
-    let reply = reply.map_err(|status| options.max_message_size.name(status, "message"))?;
+    let reply = reply.map_err(|status| options.max_message_size.explain(status, "message"))?;
     Ok(reply.into_inner())
 }

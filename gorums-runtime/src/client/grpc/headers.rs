@@ -12,7 +12,7 @@ use tonic::{Request, Status};
 use tower::ServiceExt;
 
 use crate::client::options::{GROUP, MessageOptions};
-use crate::net::channel::{Link, send};
+use crate::net::channel::{Channels, send};
 use crate::rpc::status::{check_headers, unavailable};
 use crate::rpc::{Deadline, Envelope, MessageSize, ServerId};
 use crate::wire::FAILURES;
@@ -111,14 +111,14 @@ impl RequestHead {
     /// Sends a request on the node's channel, and waits for the response headers.
     pub(super) async fn send(
         &self,
-        link: &Link,
+        channels: &Channels,
         body: Body,
     ) -> Result<(http::Response<Body>, Option<ServerId>), Status> {
-        let mut channel = link.channel();
+        let mut channel = channels.channel();
         let ready = channel.ready().await;
         ready.map_err(|error| unavailable(error.into()))?;
         let mut response = send(channel, self.request(body)).await?;
-        let server = link.check_answer(&mut response)?;
+        let server = channels.check_response(&mut response)?;
         Ok((response, server))
     }
 
@@ -141,7 +141,7 @@ impl RequestHead {
 
     /// Returns a tonic client for `service`, with the manager's size limit and compression.
     pub(super) fn client<S>(&self, service: S) -> Grpc<S> {
-        let max_bytes = self.options.max_message_size.most();
+        let max_bytes = self.options.max_message_size.max_bytes();
         let mut client = Grpc::new(service)
             .max_decoding_message_size(max_bytes)
             .max_encoding_message_size(max_bytes);

@@ -16,10 +16,10 @@ use super::encode::frame;
 use super::headers::RequestHead;
 use super::response;
 use crate::client::options::MessageOptions;
-use crate::net::channel::Link;
+use crate::net::channel::Channels;
 use crate::rpc::status::normalise;
-use crate::rpc::{Envelope, Receipt, ServerId, decode};
-use crate::wire::{CallNumber, Frame, Queue};
+use crate::rpc::{Envelope, SendNotifier, ServerId, decode};
+use crate::wire::{CallNumber, GrpcFrame, Queue};
 
 /// An encoded request, to send to any number of nodes.
 #[derive(Clone, Debug)]
@@ -55,29 +55,33 @@ impl EncodedRequest {
     /// Sends the request to one node and waits for the reply. The notifier completes when a
     /// connection takes the request; an error can occur before or after that. Dropping the future
     /// cancels the request.
-    pub(crate) async fn send<R>(self, link: Link, notifier: Option<Receipt>) -> Result<R, Status>
+    pub(crate) async fn send<R>(
+        self,
+        channels: Channels,
+        notifier: Option<SendNotifier>,
+    ) -> Result<R, Status>
     where
         R: Message + Default + 'static,
     {
-        decode(self.exchange(link, notifier).await?.bytes)
+        decode(self.exchange(channels, notifier).await?.bytes)
     }
 
     /// Sends the request to one node, and returns its stream of encoded replies. Dropping the
     /// stream cancels the request.
     pub(crate) fn replies(
         self,
-        link: Link,
+        channels: Channels,
     ) -> impl Stream<Item = Result<EncodedReply, Status>> + Send + 'static {
         let (deadline, limit) = (self.head.deadline(), self.head.max_message_size());
         let replies = async move {
             let body = Body::new(FrameBody::new(self.frame?, None));
-            let (response, server) = self.head.send(&link, body).await?;
+            let (response, server) = self.head.send(&channels, body).await?;
             let replies = response::replies(response, &self.head).await?;
             Ok(replies.map_ok(move |bytes| EncodedReply { bytes, server }))
         };
         replies
             .try_flatten_stream()
-            .map_err(move |status| normalise(limit.name(status, "reply"), deadline))
+            .map_err(move |status| normalise(limit.explain(status, "reply"), deadline))
     }
 
     /// Enqueues the request on the node's message stream for its method. Returns the queue, and
@@ -86,31 +90,31 @@ impl EncodedRequest {
         self,
         streams: &MessageStreams,
         number: CallNumber,
-        notifier: Receipt,
+        notifier: SendNotifier,
     ) -> Result<(Arc<Queue>, bool), Status> {
-        let frame = Frame::Large(self.frame?);
+        let frame = GrpcFrame::Large(self.frame?);
         streams.send(self.head, &frame, number, notifier)
     }
 
     /// Like [`send`](Self::send), but does not decode the reply.
     pub(crate) async fn exchange(
         self,
-        link: Link,
-        notifier: Option<Receipt>,
+        channels: Channels,
+        notifier: Option<SendNotifier>,
     ) -> Result<EncodedReply, Status> {
         let Self { head, frame } = self;
         let reply = async {
             let frame = frame?;
-            if let Some(direct) = link.direct() {
+            if let Some(h2_client) = channels.h2_client() {
                 let request = Arc::clone(&head);
-                let response = direct.exchange(move || request.request(()), frame, notifier);
+                let response = h2_client.exchange(move || request.request(()), frame, notifier);
                 let mut response = response.await?;
-                let server = link.check_answer(&mut response)?;
+                let server = channels.check_response(&mut response)?;
                 let bytes = response::reply(response, &head).await?;
                 return Ok(EncodedReply { bytes, server });
             }
             let body = Body::new(FrameBody::new(frame, notifier));
-            let (response, server) = head.send(&link, body).await?;
+            let (response, server) = head.send(&channels, body).await?;
             let bytes = response::reply(response, &head).await?;
             Ok(EncodedReply { bytes, server })
         };
@@ -128,12 +132,12 @@ impl EncodedRequest {
 #[derive(Debug)]
 pub(crate) struct FrameBody {
     frame: Option<Bytes>,
-    notifier: Option<Receipt>,
+    notifier: Option<SendNotifier>,
 }
 
 impl FrameBody {
     /// Creates the body. The notifier completes when the transport takes the frame.
-    fn new(frame: Bytes, notifier: Option<Receipt>) -> Self {
+    fn new(frame: Bytes, notifier: Option<SendNotifier>) -> Self {
         Self {
             frame: Some(frame),
             notifier,
@@ -151,7 +155,7 @@ impl http_body::Body for FrameBody {
     ) -> Poll<Option<Result<http_body::Frame<Bytes>, Infallible>>> {
         let frame = self.frame.take();
         if let Some(notifier) = self.notifier.take() {
-            notifier.sign(Ok(()));
+            notifier.complete(Ok(()));
         }
         Poll::Ready(frame.map(|frame| Ok(http_body::Frame::data(frame))))
     }

@@ -18,7 +18,7 @@ use tonic::{Code, Request, Status, Streaming};
 
 use super::encode::PREFIX;
 use super::headers::{ENCODING, RequestHead};
-use crate::net::channel::checked;
+use crate::net::channel::sanitize_response;
 use crate::rpc::{AnyCodec, AnyMessage, MessageSize, status};
 
 /// The gRPC status. It is in the headers only in a trailers-only response.
@@ -54,7 +54,7 @@ where
             }
             Err(frame) => frame.into_trailers().unwrap_or_default(),
         };
-        match status::of_headers(&trailers) {
+        match status::from_headers(&trailers) {
             Some(status) if status.code() == Code::Ok => return received.message(),
             Some(mut status) => {
                 let mut metadata = std::mem::take(status.metadata_mut()).into_headers();
@@ -90,7 +90,7 @@ impl Received {
             self.joined.extend_from_slice(&data);
         }
         match self.len() {
-            Some(len) if len > limit.most() => Err(limit.exceeded("reply", len)),
+            Some(len) if len > limit.max_bytes() => Err(limit.exceeded("reply", len)),
             Some(len) if self.bytes().len() - PREFIX > len => Err(Status::internal(
                 "the response contains more than one reply",
             )),
@@ -141,7 +141,7 @@ async fn read_by_tonic(
     let reply = reader(response, head).unary(request, path, AnyCodec).await;
     reply
         .map(tonic::Response::into_inner)
-        .map_err(|status| head.max_message_size().name(status, "reply"))
+        .map_err(|status| head.max_message_size().explain(status, "reply"))
 }
 
 /// Returns the stream of encoded replies in `response`.
@@ -157,7 +157,7 @@ pub(super) async fn replies(
 
 /// Returns a tonic client whose next call yields `response`, to reuse tonic's decoder.
 fn reader(response: http::Response<Body>, head: &RequestHead) -> Grpc<StoredResponse> {
-    let response = checked(response, head.deadline(), ());
+    let response = sanitize_response(response, head.deadline(), ());
     head.client(StoredResponse(Some(response)))
 }
 

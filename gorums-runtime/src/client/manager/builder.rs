@@ -16,12 +16,12 @@ use super::pool::{Destination, Dialer, check_distinct};
 use crate::client::node::{Aliases, Limits, Shared};
 use crate::client::node_state::{Connections, Reports};
 use crate::client::options::{ClientInterceptor, MessageOptions, ReplyLimit};
-use crate::client::stream::{Numbers, ReverseService};
-use crate::net::dial::{Adjustment, Backoff, ConnectionOptions, Connector, KeepAlive, Resolver};
+use crate::client::stream::{CallIds, ReverseService};
+use crate::net::dial::{Backoff, ConnectionOptions, Connector, EndpointHook, KeepAlive, Resolver};
 use crate::net::io::Connection;
 #[cfg(feature = "_tls-any")]
-use crate::net::tls::{Dialled, Proves, RotatingCredentials};
-use crate::rpc::{Introduction, MessageSize, NodeId, NodeSpec, Side, Transport, accept_calls};
+use crate::net::tls::{ClientTls, RotatingCredentials, Verify};
+use crate::rpc::{LocalIdentity, MessageSize, NodeId, NodeSpec, Side, Transport, accept_calls};
 use crate::util::timer_or;
 use crate::wire::Capacity;
 
@@ -209,15 +209,15 @@ impl ManagerBuilder {
 
     /// Configures the manager of a system member. It sends its identity, checks node ids, keeps all
     /// nodes connected, and reaches itself through `connector`.
-    pub(crate) fn member(mut self, introduction: Introduction, connector: Connector) -> Self {
+    pub(crate) fn member(mut self, introduction: LocalIdentity, connector: Connector) -> Self {
         self.itself = Some((introduction.id(), connector));
-        self.connection.introduction = Some(introduction);
+        self.connection.local_identity = Some(introduction);
         self.keep_connected().check_node_ids()
     }
 
     /// Sets the TLS configuration for a system's members, replacing any set by the user.
     #[cfg(feature = "_tls-any")]
-    pub(crate) fn members_tls(mut self, tls: Dialled) -> Self {
+    pub(crate) fn members_tls(mut self, tls: ClientTls) -> Self {
         self.connection.tls = Some(tls);
         self
     }
@@ -310,14 +310,14 @@ impl ManagerBuilder {
     /// Creates the state shared by all nodes of a new manager.
     pub(crate) fn shared(&self) -> Shared {
         let mut messages = self.messages.clone();
-        match &self.connection.introduction {
+        match &self.connection.local_identity {
             Some(introduction) => introduction.add_to(&mut messages.metadata),
             None if self.reverse.is_some() => accept_calls(&mut messages.metadata),
             None => {}
         }
         Shared {
             limits: self.limits,
-            numbers: Numbers::default(),
+            call_ids: CallIds::default(),
             messages: Arc::new(messages),
             reports: Reports::new(),
             connections: Connections::of_manager(),
@@ -488,9 +488,9 @@ impl ManagerBuilder {
     /// ```
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn tls(mut self, credentials: impl Into<RotatingCredentials>) -> Self {
-        self.connection.tls = Some(Dialled {
+        self.connection.tls = Some(ClientTls {
             credentials: credentials.into(),
-            proves: Proves::Host,
+            verify: Verify::Host,
         });
         self
     }
@@ -518,7 +518,7 @@ impl ManagerBuilder {
     where
         F: Fn(&NodeSpec, Endpoint) -> Endpoint + Send + Sync + 'static,
     {
-        self.connection.adjustment = Some(Adjustment(Arc::new(adjust)));
+        self.connection.endpoint_hook = Some(EndpointHook(Arc::new(adjust)));
         self
     }
 }
@@ -527,7 +527,7 @@ impl ManagerBuilder {
 /// [`channel`](crate::Node::channel).
 impl ManagerBuilder {
     /// The default of [`max_message_size`](Self::max_message_size): 4 MiB, as everywhere in gRPC.
-    pub const DEFAULT_MAX_MESSAGE_SIZE: usize = MessageSize::DEFAULT;
+    pub const DEFAULT_MAX_MESSAGE_SIZE: usize = MessageSize::DEFAULT_BYTES;
 
     /// Sends `metadata` with every call. A call's own entries replace those with the same key. There is none by
     /// default.

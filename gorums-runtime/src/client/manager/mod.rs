@@ -298,8 +298,8 @@ impl Manager {
     /// Returns the number of messages received on node streams that no call was waiting for: late
     /// replies and unexpected messages.
     pub fn ignored_replies(&self) -> u64 {
-        let late = self.nodes().map(|node| node.stream().late_answers());
-        self.dialer.shared.numbers.ignored() + late.sum::<u64>()
+        let late = self.nodes().map(|node| node.stream().late_replies());
+        self.dialer.shared.call_ids.ignored() + late.sum::<u64>()
     }
 
     /// Closes the connections to all nodes. Calls in flight, and later ones, fail. Closing again does nothing.

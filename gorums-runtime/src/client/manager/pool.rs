@@ -9,7 +9,7 @@ use super::error::ManagerError;
 use crate::client::configuration::Configuration;
 use crate::client::node::{Node, Shared};
 use crate::client::node_state::{NodeError, REMOVED};
-use crate::net::channel::{Endpoint, Link};
+use crate::net::channel::{Channels, Endpoint};
 use crate::net::dial::{ConnectionOptions, Connector};
 use crate::observe::telemetry;
 use crate::rpc::status::never_sent;
@@ -185,8 +185,8 @@ pub(super) struct Destination {
 impl Destination {
     /// Moves `node` to this destination, for all its handles.
     fn take(self, node: &Node) {
-        let link = self.endpoint.connect_lazy();
-        node.move_to(self.address, &link);
+        let channels = self.endpoint.connect_lazy();
+        node.move_to(self.address, &channels);
     }
 }
 
@@ -288,7 +288,7 @@ impl Dialer {
     /// Connects to `destination` and returns its node.
     pub(super) async fn connect(&self, destination: Destination) -> Result<Node, NodeError> {
         match destination.endpoint.connect(self.shared.transport).await {
-            Ok(link) => Ok(self.node(destination, link)),
+            Ok(channels) => Ok(self.node(destination, channels)),
             Err(status) => {
                 let NodeAddress { id, name, .. } = destination.address;
                 Err(NodeError::new(id, name, never_sent(&status)))
@@ -298,14 +298,14 @@ impl Dialer {
 
     /// Returns a node that connects on its first call.
     pub(super) fn connect_lazy(&self, destination: Destination) -> Node {
-        let link = destination.endpoint.connect_lazy();
-        self.node(destination, link)
+        let channels = destination.endpoint.connect_lazy();
+        self.node(destination, channels)
     }
 
-    fn node(&self, destination: Destination, link: Link) -> Node {
+    fn node(&self, destination: Destination, channels: Channels) -> Node {
         Node::new(
             destination.address,
-            link,
+            channels,
             None,
             &self.shared,
             destination.tasks,

@@ -4,5 +4,5 @@ mod parent;
 mod self_deadlock;
 mod thread_scope;
 
-pub(crate) use parent::{Served, Serving, Withdrawal, current, is_nested};
-pub(crate) use self_deadlock::{KeptTurn, Waiter};
+pub(crate) use parent::{ParentCall, ParentCancelled, Scoped, current, is_nested};
+pub(crate) use self_deadlock::{BlockingCall, Waiter};

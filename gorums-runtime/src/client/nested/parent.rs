@@ -19,11 +19,11 @@ use crate::util::debug_fields;
 
 thread_local! {
     /// The call whose handler is being polled on this thread.
-    static CURRENT: RefCell<Option<Arc<dyn Served>>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<Arc<dyn ParentCall>>> = const { RefCell::new(None) };
 }
 
 /// An incoming call, as seen by the nested calls that its handler makes.
-pub(crate) trait Served: Send + Sync {
+pub(crate) trait ParentCall: Send + Sync {
     fn deadline(&self) -> Deadline;
 
     /// Returns whether the caller has cancelled the call.
@@ -40,7 +40,7 @@ pub(crate) trait Served: Send + Sync {
 }
 
 /// Returns the call whose handler is being polled, if any.
-pub(crate) fn current() -> Option<Arc<dyn Served>> {
+pub(crate) fn current() -> Option<Arc<dyn ParentCall>> {
     // The thread-local may already be destroyed during thread exit.
     CURRENT.try_with(|it| it.borrow().clone()).ok().flatten()
 }
@@ -54,17 +54,17 @@ pub(crate) fn is_nested() -> bool {
 pin_project! {
     /// A future that runs on behalf of an incoming call, which becomes the parent of any call that
     /// the future makes.
-    pub(crate) struct Serving<F> {
-        parent: Option<Arc<dyn Served>>,
+    pub(crate) struct Scoped<F> {
+        parent: Option<Arc<dyn ParentCall>>,
         span: Span,
         #[pin]
         future: F,
     }
 }
 
-impl<F> Serving<F> {
+impl<F> Scoped<F> {
     /// Wraps `future` so that it is polled in `span`, with `parent` as the parent call.
-    pub(crate) fn new(parent: Arc<dyn Served>, span: Span, future: F) -> Self {
+    pub(crate) fn new(parent: Arc<dyn ParentCall>, span: Span, future: F) -> Self {
         Self {
             parent: Some(parent),
             span,
@@ -74,14 +74,14 @@ impl<F> Serving<F> {
 }
 
 #[cfg(feature = "metrics")]
-impl<F> Serving<F> {
+impl<F> Scoped<F> {
     /// Returns the timer of the handler, if metrics are enabled.
     pub(crate) fn timer(&self) -> Option<&HandlerTimer> {
         self.parent.as_ref()?.timer()
     }
 }
 
-impl<F: Future> Future for Serving<F> {
+impl<F: Future> Future for Scoped<F> {
     type Output = F::Output;
 
     #[inline]
@@ -109,12 +109,12 @@ impl Drop for PanicGuard<'_> {
 }
 
 /// A future that completes when the parent call is cancelled.
-pub(crate) struct Withdrawal(Option<BoxFuture<'static, ()>>);
+pub(crate) struct ParentCancelled(Option<BoxFuture<'static, ()>>);
 
-impl Withdrawal {
+impl ParentCancelled {
     /// Watches `parent`. Without a parent, the future never completes.
-    pub(crate) fn with(parent: Option<Arc<dyn Served>>) -> Self {
-        Self(parent.map(Served::abandoned))
+    pub(crate) fn new(parent: Option<Arc<dyn ParentCall>>) -> Self {
+        Self(parent.map(ParentCall::abandoned))
     }
 
     /// Returns the status for a nested call whose parent was cancelled.
@@ -123,7 +123,7 @@ impl Withdrawal {
     }
 }
 
-impl Future for Withdrawal {
+impl Future for ParentCancelled {
     type Output = ();
 
     #[inline]
@@ -135,7 +135,7 @@ impl Future for Withdrawal {
     }
 }
 
-debug_fields!(Withdrawal, |it| (it.0.is_some()));
+debug_fields!(ParentCancelled, |it| (it.0.is_some()));
 
 #[cfg(test)]
 mod tests {
@@ -145,7 +145,7 @@ mod tests {
 
     struct Call(u32);
 
-    impl Served for Call {
+    impl ParentCall for Call {
         fn deadline(&self) -> Deadline {
             Deadline::none()
         }
@@ -163,8 +163,8 @@ mod tests {
         }
     }
 
-    fn serving<F>(call: u32, future: F) -> Serving<F> {
-        Serving::new(Arc::new(Call(call)), Span::none(), future)
+    fn serving<F>(call: u32, future: F) -> Scoped<F> {
+        Scoped::new(Arc::new(Call(call)), Span::none(), future)
     }
 
     fn is_abandoned() -> Option<bool> {
@@ -190,8 +190,8 @@ mod tests {
 
     #[test]
     fn cancellation_follows_the_parent() {
-        assert!(Withdrawal::with(None).now_or_never().is_none());
-        let of = |call| Withdrawal::with(Some(Arc::new(Call(call))));
+        assert!(ParentCancelled::new(None).now_or_never().is_none());
+        let of = |call| ParentCancelled::new(Some(Arc::new(Call(call))));
         assert!(of(1).now_or_never().is_none());
         assert!(of(0).now_or_never().is_some());
     }

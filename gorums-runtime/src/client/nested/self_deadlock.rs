@@ -16,19 +16,19 @@ use crate::util::Mutex;
 
 thread_local! {
     /// The call whose handler is being polled on this thread, if it has been blocking its stream.
-    static CURRENT: RefCell<Option<KeptTurn>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<BlockingCall>> = const { RefCell::new(None) };
 }
 
 /// A call whose handler holds the dispatch slot while later requests from the same caller wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct KeptTurn {
+pub(crate) struct BlockingCall {
     /// The member that made the call.
     pub(crate) caller: NodeId,
     /// The id that the caller assigned to the call.
     pub(crate) number: u64,
 }
 
-impl KeptTurn {
+impl BlockingCall {
     /// Runs `poll` with this call as the current blocking call.
     ///
     /// Spawned tasks do not inherit it, because the handler may not be waiting for them. Spawned
@@ -65,7 +65,7 @@ pub(crate) struct Waiter(Option<Arc<Waiting>>);
 
 #[derive(Debug, Default)]
 struct Waiting {
-    blocking: Mutex<Option<KeptTurn>>,
+    blocking: Mutex<Option<BlockingCall>>,
     /// Wakes the call's task.
     task: AtomicWaker,
 }
@@ -82,7 +82,7 @@ impl Waiter {
     #[inline]
     pub(crate) fn register(&self) {
         if let Some(waiting) = &self.0
-            && let Some(blocking) = KeptTurn::current()
+            && let Some(blocking) = BlockingCall::current()
         {
             *waiting.blocking.lock() = Some(blocking);
             waiting.task.wake();

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use tonic::Status;
 
 use crate::client::node_state::NodeInfo;
-use crate::net::channel::Link;
+use crate::net::channel::Channels;
 use crate::net::dial::Backoff;
 use crate::observe::telemetry;
 use crate::util::Mutex;
@@ -22,17 +22,17 @@ pub(crate) struct Aliases(Arc<Mutex<Vec<Weak<AliasWatch>>>>);
 #[derive(Debug)]
 pub(super) struct AliasWatch {
     info: Arc<NodeInfo>,
-    link: Link,
+    channels: Channels,
     nodes: Aliases,
     /// Whether a task is running [`repair`](Self::repair).
     is_repairing: Mutex<bool>,
 }
 
 impl Aliases {
-    pub(super) fn watch(&self, info: &Arc<NodeInfo>, link: &Link) -> Arc<AliasWatch> {
+    pub(super) fn watch(&self, info: &Arc<NodeInfo>, channels: &Channels) -> Arc<AliasWatch> {
         let watch = Arc::new(AliasWatch {
             info: Arc::clone(info),
-            link: link.clone(),
+            channels: channels.clone(),
             nodes: self.clone(),
             is_repairing: Mutex::new(false),
         });
@@ -40,7 +40,7 @@ impl Aliases {
         let mut nodes = self.0.lock();
         nodes.retain(|node| node.strong_count() > 0);
         nodes.push(weak.clone());
-        link.identify_servers(move || {
+        channels.identify_servers(move || {
             if let Some(node) = weak.upgrade()
                 && let Some(alias) = node.alias()
             {
@@ -56,10 +56,10 @@ impl Aliases {
 impl AliasWatch {
     /// Finds another node with the same server.
     fn alias(&self) -> Option<Arc<Self>> {
-        let server = self.link.server()?;
+        let server = self.channels.server()?;
         let nodes = self.nodes.0.lock().clone();
         nodes.iter().filter_map(Weak::upgrade).find(|other| {
-            other.link.server() == Some(server)
+            other.channels.server() == Some(server)
                 && other.info.id != self.info.id
                 && !other.info.is_closed()
         })
@@ -78,7 +78,7 @@ impl AliasWatch {
     async fn repair(self: Arc<Self>) {
         let mut attempts = 0_u32;
         loop {
-            self.link.abort_stale().await;
+            self.channels.abort_stale().await;
             attempts = attempts.saturating_add(1);
             sleep(Backoff::default().delay(attempts)).await;
             let mut is_repairing = self.is_repairing.lock();

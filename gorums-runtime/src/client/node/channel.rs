@@ -15,9 +15,9 @@ use tonic::transport::Channel;
 use tower::Service;
 
 use super::Node;
-use crate::net::channel::{checked, send};
+use crate::net::channel::{sanitize_response, send};
 use crate::rpc::status::{check_headers, normalise};
-use crate::rpc::{Deadline, introduce_like};
+use crate::rpc::{Deadline, copy_identity};
 use crate::util::debug_fields;
 
 /// A gRPC channel to a node, for use with any tonic client: `StorageClient::new(node.channel())`.
@@ -53,7 +53,7 @@ impl Service<http::Request<Body>> for NodeChannel {
 
     fn call(&mut self, mut request: http::Request<Body>) -> Self::Future {
         let node = self.node.clone();
-        introduce_like(&node.message_options().metadata, request.headers_mut());
+        copy_identity(&node.message_options().metadata, request.headers_mut());
         let max_bytes = node.message_options().max_header_size;
         if let Err(status) = check_headers(request.uri().path(), request.headers(), max_bytes) {
             return ready(Err(status)).boxed();
@@ -66,8 +66,12 @@ impl Service<http::Request<Body>> for NodeChannel {
         async move {
             let response = send(channel, request).await;
             let mut response = response.map_err(|status| lost(&node, status))?;
-            node.link().check_answer(&mut response)?;
-            Ok(checked(response, Deadline::none(), (node, reader)))
+            node.channels().check_response(&mut response)?;
+            Ok(sanitize_response(
+                response,
+                Deadline::none(),
+                (node, reader),
+            ))
         }
         .boxed()
     }

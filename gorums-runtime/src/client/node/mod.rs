@@ -21,8 +21,8 @@ use self::aliases::AliasWatch;
 use crate::client::grpc::{MessageStreams, StragglerTasks};
 use crate::client::node_state::{Connections, LastError, NodeError, NodeInfo, Reports};
 use crate::client::options::MessageOptions;
-use crate::client::stream::{Carrier, NodeStream, Numbers, ReverseService, StreamOptions};
-use crate::net::channel::Link;
+use crate::client::stream::{CallIds, NodeStream, ReverseService, ReverseStream, StreamOptions};
+use crate::net::channel::Channels;
 use crate::net::dial::Backoff;
 #[cfg(feature = "metrics")]
 use crate::observe::metrics::{
@@ -31,7 +31,7 @@ use crate::observe::metrics::{
 };
 use crate::observe::telemetry;
 use crate::rpc::{Address, NodeAddress, NodeId, Transport};
-use crate::util::{Keep, RuntimeWatch, Tasks, debug_fields};
+use crate::util::{RuntimeWatch, TaskGuard, Tasks, debug_fields};
 use crate::wire::Capacity;
 
 /// A handle to one replica in a manager's pool. Clones are cheap and share the connection.
@@ -47,15 +47,15 @@ use crate::wire::Capacity;
 pub struct Node {
     inner: Arc<NodeParts>,
     /// `None` in the node's background tasks, which must not keep it alive.
-    _guard: Option<Keep>,
+    _guard: Option<TaskGuard>,
 }
 
 struct NodeParts {
     info: Arc<NodeInfo>,
-    link: Link,
+    channels: Channels,
     limits: Limits,
     stragglers: StragglerTasks,
-    one_way_room: Arc<Semaphore>,
+    one_way_permits: Arc<Semaphore>,
     stream: NodeStream,
     message_streams: MessageStreams,
     keep_connected: bool,
@@ -67,8 +67,8 @@ impl Node {
     /// use it instead of a dialed connection.
     pub(crate) fn new(
         address: NodeAddress,
-        link: Link,
-        reverse_stream: Option<Carrier>,
+        channels: Channels,
+        reverse_stream: Option<ReverseStream>,
         shared: &Shared,
         tasks: Tasks,
         manager: RuntimeWatch,
@@ -91,21 +91,22 @@ impl Node {
         };
         // A server does not dial its clients, so they have no aliases.
         let aliases = shared.aliases.as_ref().filter(|_| reverse_stream.is_none());
-        let alias_watch = aliases.map(|aliases| aliases.watch(&info, &link));
+        let alias_watch = aliases.map(|aliases| aliases.watch(&info, &channels));
         let stream = NodeStream::new(
             Arc::clone(&info),
-            link.clone(),
+            channels.clone(),
             reverse_stream,
-            shared.numbers.clone(),
+            shared.call_ids.clone(),
             options,
         );
-        let message_streams = MessageStreams::new(Arc::clone(&info), link.clone(), limits.one_way);
+        let message_streams =
+            MessageStreams::new(Arc::clone(&info), channels.clone(), limits.one_way);
         let inner = Arc::new(NodeParts {
             info,
-            link,
+            channels,
             limits,
             stragglers: StragglerTasks::new(limits.stragglers, tasks.clone()),
-            one_way_room: Arc::new(Semaphore::new(limits.one_way)),
+            one_way_permits: Arc::new(Semaphore::new(limits.one_way)),
             stream,
             message_streams,
             keep_connected: shared.keep_connected,
@@ -115,7 +116,7 @@ impl Node {
         shared.messages.meter.watch(&inner);
         Self {
             inner,
-            _guard: Some(Keep::new(tasks, manager)),
+            _guard: Some(TaskGuard::new(tasks, manager)),
         }
     }
 
@@ -129,7 +130,7 @@ impl Node {
     }
 
     /// Returns a handle for background tasks, which does not keep the node connected.
-    pub(crate) fn unkept(&self) -> Self {
+    pub(crate) fn without_guard(&self) -> Self {
         Self {
             inner: Arc::clone(&self.inner),
             _guard: None,
@@ -147,10 +148,10 @@ impl Node {
     }
 
     /// Moves the node to `address`. Calls in flight to the old address fail with `Unavailable`.
-    pub(crate) fn move_to(&self, address: NodeAddress, link: &Link) {
+    pub(crate) fn move_to(&self, address: NodeAddress, channels: &Channels) {
         self.info().move_to(address);
-        self.inner.link.replace(link);
-        self.stream().move_on();
+        self.inner.channels.replace(channels);
+        self.stream().reset();
     }
 
     /// Returns the socket address of the current or latest connection. Returns `None` for a Unix
@@ -158,7 +159,7 @@ impl Node {
     pub fn socket_address(&self) -> Option<SocketAddr> {
         match self.inner.info.address().address {
             Address::Socket(socket) => Some(socket),
-            Address::Name { .. } => self.inner.link.reached(),
+            Address::Name { .. } => self.inner.channels.last_address(),
             #[cfg(unix)]
             Address::Unix(_) => None,
         }
@@ -172,10 +173,10 @@ impl Node {
     /// with streaming calls. Unary calls then use a second, faster connection, unless the manager
     /// sets `keep_alive` or `endpoint`.
     pub fn channel(&self) -> NodeChannel {
-        let link = &self.inner.link;
+        let channels = &self.inner.channels;
         let channel = match self.transport() {
-            Transport::NodeStream => link.beside(),
-            Transport::Grpc => link.channel(),
+            Transport::NodeStream => channels.bulk(),
+            Transport::Grpc => channels.channel(),
         };
         NodeChannel::new(channel, self.clone())
     }
@@ -188,8 +189,8 @@ impl Node {
         &self.inner.stream
     }
 
-    pub(crate) fn link(&self) -> Link {
-        self.inner.link.clone()
+    pub(crate) fn channels(&self) -> Channels {
+        self.inner.channels.clone()
     }
 
     /// Returns the average latency of successful unary calls, or `None` before the first reply.
@@ -224,7 +225,7 @@ impl Node {
                 // Node streams measure latency in their reader.
                 if self.transport() == Transport::Grpc {
                     // Exclude the time spent connecting.
-                    let connected = self.inner.link.connected().unwrap_or(sent);
+                    let connected = self.inner.channels.connected_at().unwrap_or(sent);
                     self.info()
                         .observations
                         .measure(sent.max(connected).elapsed());
@@ -269,12 +270,12 @@ impl Node {
     }
 
     /// Returns the semaphore that limits one-way calls in flight over plain gRPC.
-    pub(crate) fn one_way_room(&self) -> &Arc<Semaphore> {
-        &self.inner.one_way_room
+    pub(crate) fn one_way_permits(&self) -> &Arc<Semaphore> {
+        &self.inner.one_way_permits
     }
 
     /// Returns the error for a detached one-way call that was dropped for lack of capacity.
-    pub(crate) fn no_room_for_one_way(&self) -> Status {
+    pub(crate) fn one_way_dropped(&self) -> Status {
         let Limits { one_way, queue, .. } = self.inner.limits;
         Status::resource_exhausted(match self.transport() {
             Transport::Grpc => format!(
@@ -328,7 +329,7 @@ pub(crate) struct Shared {
     /// Whether node streams are opened at once and kept open.
     pub(crate) keep_connected: bool,
     pub(crate) transport: Transport,
-    pub(crate) numbers: Numbers,
+    pub(crate) call_ids: CallIds,
     pub(crate) backoff: Backoff,
     /// The service for reverse calls, if this client accepts them.
     pub(crate) reverse: Option<ReverseService>,

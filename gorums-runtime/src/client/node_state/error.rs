@@ -17,7 +17,7 @@ use tonic::{Code, Status};
 
 use crate::net::tls::TlsError;
 use crate::rpc::{CallOutcome, NodeId, status};
-use crate::util::{Tasks, cut, debug_fields, debug_is_text};
+use crate::util::{Tasks, debug_fields, debug_is_text, truncate};
 
 /// The error of a call at one node.
 #[derive(Clone)]
@@ -47,7 +47,7 @@ impl NodeError {
 
     /// Keeps only the code and a truncated message.
     pub(crate) fn shorten(&mut self) {
-        let message = cut(self.status.message().to_string(), MAX_LISTED_BYTES);
+        let message = truncate(self.status.message().to_string(), MAX_LISTED_BYTES);
         self.status = Status::new(self.status.code(), message);
     }
 
@@ -145,7 +145,7 @@ impl fmt::Display for Listed<'_> {
             if at > 0 {
                 f.write_str("; ")?;
             }
-            f.write_str(&cut(error.to_string(), MAX_LISTED_BYTES))?;
+            f.write_str(&truncate(error.to_string(), MAX_LISTED_BYTES))?;
         }
         Ok(())
     }

@@ -209,8 +209,8 @@ impl Observations {
 
     /// Returns `true` if metrics or tracing need every reply's latency. Otherwise one sample per
     /// batch is enough.
-    pub(crate) fn sees_each(&self) -> bool {
-        self.meter.is_on() || telemetry::shows_replies()
+    pub(crate) fn samples_every_reply(&self) -> bool {
+        self.meter.is_on() || telemetry::reply_events_enabled()
     }
 
     /// Records the latency of a reply.

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 
 use super::interceptor::{ClientInterceptor, ClientInterceptors};
-use crate::client::nested::{self, Served, Withdrawal};
+use crate::client::nested::{self, ParentCall, ParentCancelled};
 use crate::client::thrifty::Thrifty;
 use crate::rpc::Deadline;
 use crate::util::{debug_fields, metadata_keys};
@@ -166,18 +166,18 @@ impl CallOptions {
     }
 
     /// Returns a future that completes when the parent call is cancelled.
-    pub(crate) fn withdrawal(&self) -> Withdrawal {
-        Withdrawal::with(self.parent())
+    pub(crate) fn parent_cancelled(&self) -> ParentCancelled {
+        ParentCancelled::new(self.parent())
     }
 
     /// Returns `true` if the parent call is already cancelled.
-    pub(crate) fn is_withdrawn(&self) -> bool {
+    pub(crate) fn is_parent_cancelled(&self) -> bool {
         self.parent().is_some_and(|parent| parent.is_abandoned())
     }
 
     /// Returns the call that the current handler serves, unless these options are independent.
     #[inline]
-    fn parent(&self) -> Option<Arc<dyn Served>> {
+    fn parent(&self) -> Option<Arc<dyn ParentCall>> {
         if self.is_independent {
             None
         } else {

@@ -72,14 +72,14 @@ pub(crate) struct ReplyLimit {
 
 /// The count and size of the replies that a call buffers for one node.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Held {
+pub(crate) struct BufferedReplies {
     replies: usize,
     bytes: usize,
 }
 
 impl ReplyLimit {
     /// Whether a call that holds `held` may accept a reply of `bytes` bytes.
-    pub(crate) fn admits(&self, held: &Held, bytes: usize) -> bool {
+    pub(crate) fn admits(&self, held: &BufferedReplies, bytes: usize) -> bool {
         let fits = held.replies < self.replies && held.bytes.saturating_add(bytes) <= self.bytes;
         fits || held.replies == 0
     }
@@ -95,7 +95,7 @@ impl Default for ReplyLimit {
     }
 }
 
-impl Held {
+impl BufferedReplies {
     pub(crate) fn add(&mut self, bytes: usize) {
         self.replies += 1;
         self.bytes += bytes;
@@ -117,7 +117,7 @@ mod tests {
             replies: 3,
             bytes: 100,
         };
-        let mut held = Held::default();
+        let mut held = BufferedReplies::default();
         assert!(limit.admits(&held, 1000));
         held.add(60);
         assert!(limit.admits(&held, 40));

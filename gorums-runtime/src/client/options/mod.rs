@@ -7,4 +7,4 @@ mod message;
 pub use call::CallOptions;
 pub(crate) use call::{GROUP, option_methods};
 pub use interceptor::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
-pub(crate) use message::{Held, MessageOptions, ReplyLimit};
+pub(crate) use message::{BufferedReplies, MessageOptions, ReplyLimit};

@@ -12,7 +12,7 @@ use crate::wire::{CallNumber, StreamNumbers};
 /// A call has the same id at every node, so its request is encoded only once. Ids are never reused,
 /// so a late reply cannot match another call.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Numbers(Arc<Counters>);
+pub(crate) struct CallIds(Arc<Counters>);
 
 #[derive(Debug, Default)]
 struct Counters {
@@ -25,9 +25,9 @@ struct Counters {
     ignored: AtomicU64,
 }
 
-impl Numbers {
+impl CallIds {
     /// Creates the allocator for a server's calls to its clients.
-    pub(crate) fn of_server() -> Self {
+    pub(crate) fn for_reverse_calls() -> Self {
         Self(Arc::new(Counters {
             from_server: true,
             ..Counters::default()
@@ -50,7 +50,7 @@ impl Numbers {
 
     fn marked(&self, number: CallNumber) -> CallNumber {
         if self.0.from_server {
-            number.of_server()
+            number.reverse()
         } else {
             number
         }

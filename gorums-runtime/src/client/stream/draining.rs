@@ -3,7 +3,7 @@
 use std::task::{Context, Poll, Waker};
 
 use super::unacked::Unacked;
-use crate::wire::{FOLLOWS, Head, QueueState};
+use crate::wire::{FOLLOWS, MessageHeader, QueueState};
 
 /// A stream that takes no new requests. It stays open until its calls have ended, so that they can be cancelled.
 #[derive(Debug)]
@@ -20,12 +20,12 @@ pub(super) struct DrainingStream {
 impl DrainingStream {
     /// Starts to drain the stream of `queue`, and tells the server that no more requests follow on it.
     pub(super) fn new(mut queue: QueueState, unacked: Unacked, in_flight: usize) -> Self {
-        let last_request = Head {
+        let last_request = MessageHeader {
             entry: Some((FOLLOWS, "")),
-            ..Head::default()
+            ..MessageHeader::default()
         };
         // Encoding fails only for oversized messages.
-        if let Ok(frame) = last_request.alone() {
+        if let Ok(frame) = last_request.encode_empty() {
             queue.push(&frame, None, None);
         }
         Self {

@@ -11,23 +11,23 @@ use tokio::task::yield_now;
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::call_ids::{Numbers, Rejections};
+use super::call_ids::{CallIds, Rejections};
 use super::head_of_line::BlockedNotice;
-use super::open::{Carrier, OpenedStream, Opener};
+use super::open::{OpenedStream, Opener, ReverseStream};
 use super::reader::Reader;
 use super::reconnect::{BackoffAction, Failures, StreamEnd};
 use super::reverse::{ReverseCalls, ReverseService};
 use super::shared_state::SharedState;
 use super::state::{Answer, Arrival, Interrupted, NeedsOpen, Request, StreamState};
 use crate::client::node_state::NodeInfo;
-use crate::net::channel::Link;
+use crate::net::channel::Channels;
 use crate::net::dial::Backoff;
 use crate::observe::telemetry;
 use crate::rpc::status::bounded;
 use crate::rpc::{Deadline, NodeId, claimed_id};
-use crate::util::{AbortOnDrop, Seldom};
+use crate::util::{AbortOnDrop, PollOnWake};
 use crate::wire::{
-    CallNumber, Capacity, HELD_TURN, KEEP_ALIVE, QueueBody, ReverseBody, StreamMessage,
+    BLOCKED_NOTICE, CallNumber, Capacity, KEEP_ALIVE, QueueBody, ReverseBody, StreamMessage,
     StreamNumber,
 };
 
@@ -41,7 +41,7 @@ const ASSUME_ACCEPTED_AFTER: Duration = Duration::from_millis(250);
 /// Opens the streams to one node, delivers their replies, and fails their calls when they break.
 pub(super) struct Driver {
     pub(super) info: Arc<NodeInfo>,
-    pub(super) numbers: Numbers,
+    pub(super) call_ids: CallIds,
     pub(super) state: Arc<SharedState>,
     pub(super) failures: Failures,
     pub(super) blocked: BlockedNotice,
@@ -65,9 +65,9 @@ impl Driver {
     /// See [`NodeStream::new`](super::NodeStream::new).
     pub(super) fn new(
         info: Arc<NodeInfo>,
-        link: Link,
-        reverse_stream: Option<Carrier>,
-        numbers: Numbers,
+        channels: Channels,
+        reverse_stream: Option<ReverseStream>,
+        call_ids: CallIds,
         options: StreamOptions,
     ) -> Self {
         let StreamOptions {
@@ -77,15 +77,15 @@ impl Driver {
             reverse,
         } = options;
         Self {
-            opener: Opener::new(link, reverse_stream, Arc::clone(&info.messages)),
+            opener: Opener::new(channels, reverse_stream, Arc::clone(&info.messages)),
             reverse: reverse.map(|service| (service, queue)),
             info,
             state: Arc::new(SharedState::new(StreamState::new(
                 queue,
                 stragglers,
-                numbers.streams().next(),
+                call_ids.streams().next(),
             ))),
-            numbers,
+            call_ids,
             failures: Failures::new(backoff),
             blocked: BlockedNotice::default(),
             rejections: Rejections::default(),
@@ -134,7 +134,7 @@ impl Driver {
 
     /// Runs one stream, until it ends or the node moves.
     async fn run_until_moved(self: &Arc<Self>, stream: StreamNumber) -> StreamEnd {
-        let mut moved = pin!(Seldom::new(self.moved.notified()));
+        let mut moved = pin!(PollOnWake::new(self.moved.notified()));
         let mut run = pin!(self.run(stream));
         poll_fn(|cx| match moved.as_mut().poll(cx) {
             Poll::Ready(()) => {
@@ -252,7 +252,7 @@ impl Driver {
         let driver = Arc::clone(self);
         AbortOnDrop(self.info.tasks.spawn(async move {
             goaway.await;
-            let next = driver.numbers.streams().next();
+            let next = driver.call_ids.streams().next();
             let needs_open = driver.state.lock().start_drain(stream, next);
             driver.open_if(needs_open);
             poll_fn(|cx| match driver.state.lock().draining(stream) {
@@ -319,15 +319,15 @@ impl Driver {
         if message.has(KEEP_ALIVE) {
             return;
         }
-        if let Some(blocker) = message.entries().value_of(HELD_TURN) {
+        if let Some(blocker) = message.entries().value_of(BLOCKED_NOTICE) {
             self.blocked.record(blocker, arrival.at);
             return;
         }
-        self.numbers.ignore(1);
+        self.call_ids.ignore(1);
         let number = CallNumber::received(message.number());
         if let Some(index) = number.and_then(CallNumber::one_way_index)
             && let Some(status) = message.failure()
-            && self.rejections.record(index, self.numbers.one_way_calls())
+            && self.rejections.record(index, self.call_ids.one_way_calls())
         {
             self.info.fail(arrival.at, status);
         }
@@ -354,9 +354,9 @@ impl Driver {
         } = self
             .state
             .lock()
-            .fail_stream(stream, self.numbers.streams().next());
+            .fail_stream(stream, self.call_ids.streams().next());
         for notifier in notifiers {
-            notifier.sign(Err(end.status.clone()));
+            notifier.complete(Err(end.status.clone()));
         }
         if one_way > 0 {
             self.info.report_loss(one_way as usize, &end.status);
@@ -408,7 +408,7 @@ impl Drop for StreamTask {
 impl Drop for Driver {
     fn drop(&mut self) {
         // The manager's count must outlive the node.
-        self.numbers.ignore(self.state.lock().late());
+        self.call_ids.ignore(self.state.lock().late());
     }
 }
 

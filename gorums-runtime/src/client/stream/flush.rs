@@ -10,10 +10,10 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use super::driver::Driver;
-use super::reply_channel::{Event, Inbox};
-use super::state::{Request, Sender};
+use super::reply_channel::{Event, ReplyChannel};
+use super::state::{Origin, Request};
 use crate::client::options::ReplyLimit;
-use crate::wire::{FLUSH, Head, MethodName};
+use crate::wire::{FLUSH, MessageHeader, MethodName};
 
 impl Driver {
     /// Waits until the node has confirmed all one-way messages, or cannot do so.
@@ -30,15 +30,15 @@ impl Driver {
     }
 
     async fn barrier(self: &Arc<Self>) -> Result<(), Status> {
-        let number = self.numbers.call();
-        let frame = Head {
+        let number = self.call_ids.call();
+        let frame = MessageHeader {
             number: number.get(),
-            method: Some(MethodName::Of(&FLUSH)),
-            ..Head::default()
+            method: Some(MethodName::Descriptor(&FLUSH)),
+            ..MessageHeader::default()
         }
-        .alone()?;
-        let (channel, mut batch) = Inbox::new(&FLUSH, 1, ReplyLimit::default());
-        let origin = Sender::Call(number, Request::new(&channel, 0, Instant::now(), false));
+        .encode_empty()?;
+        let (channel, mut batch) = ReplyChannel::new(&FLUSH, 1, ReplyLimit::default());
+        let origin = Origin::Call(number, Request::new(&channel, 0, Instant::now(), false));
         let needs_open = self.state.lock().send_barrier(frame, origin);
         self.open_if(needs_open);
         poll_fn(|cx| channel.poll_take(&mut batch, cx)).await;

@@ -8,7 +8,7 @@ use http::{HeaderMap, HeaderValue};
 use tokio::time::Instant;
 use tonic::Status;
 
-use crate::rpc::{Alarm, Deadline, parse_grpc_timeout};
+use crate::rpc::{Deadline, DeadlineTimer, parse_grpc_timeout};
 use crate::wire::KEEP_ALIVE;
 
 /// The number of silent intervals after which a stream ends.
@@ -29,7 +29,7 @@ pub(super) struct KeepaliveMonitor(Option<IdleTimer>);
 #[derive(Debug)]
 struct IdleTimer {
     interval: Duration,
-    sleep: Alarm,
+    sleep: DeadlineTimer,
     /// The last receive time, saved when the final interval began.
     overdue: Option<Instant>,
 }
@@ -66,7 +66,7 @@ impl IdleTimer {
     fn new(interval: Duration) -> Self {
         Self {
             interval,
-            sleep: Deadline::after(Some(interval * (MAX_SILENT_INTERVALS - 1))).alarm(),
+            sleep: Deadline::after(Some(interval * (MAX_SILENT_INTERVALS - 1))).timer(),
             overdue: None,
         }
     }
@@ -78,7 +78,7 @@ impl IdleTimer {
             let now = Instant::now();
             let overdue = last + interval * (MAX_SILENT_INTERVALS - 1);
             if now < overdue {
-                self.sleep = Deadline::at(overdue).alarm();
+                self.sleep = Deadline::at(overdue).timer();
             } else if self.overdue == Some(last) {
                 return Poll::Ready(Status::unavailable(format!(
                     "the node sent nothing for {:?}, although it agreed to send something every {interval:?}",
@@ -88,7 +88,7 @@ impl IdleTimer {
                 // The process may have been suspended while data arrived. Wait one more full
                 // interval so that it can read that data.
                 self.overdue = Some(last);
-                self.sleep = Deadline::at(now + interval).alarm();
+                self.sleep = Deadline::at(now + interval).timer();
             }
         }
     }

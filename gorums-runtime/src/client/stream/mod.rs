@@ -16,12 +16,12 @@ mod state;
 mod stragglers;
 mod unacked;
 
-pub(crate) use call_ids::Numbers;
+pub(crate) use call_ids::CallIds;
 pub(crate) use driver::StreamOptions;
-pub(crate) use open::Carrier;
-pub(crate) use reply_channel::{Event, Inbox, Mail, Reply};
+pub(crate) use open::ReverseStream;
+pub(crate) use reply_channel::{Event, EventBatch, Reply, ReplyChannel};
 pub(crate) use reverse::{ReverseServer, ReverseService, ReverseSession};
-pub(crate) use state::{Request, Sender};
+pub(crate) use state::{Origin, Request};
 
 use std::fmt;
 use std::sync::Arc;
@@ -34,11 +34,11 @@ use self::driver::Driver;
 use self::head_of_line::Blocker;
 use self::state::Arrival;
 use self::stragglers::TimerChange;
-use crate::client::nested::KeptTurn;
+use crate::client::nested::BlockingCall;
 use crate::client::node_state::NodeInfo;
-use crate::net::channel::Link;
-use crate::rpc::{Deadline, introduces};
-use crate::wire::{CallNumber, Frame, StreamMessage};
+use crate::net::channel::Channels;
+use crate::rpc::{Deadline, has_node_id};
+use crate::wire::{CallNumber, GrpcFrame, StreamMessage};
 
 /// The node stream to one node.
 ///
@@ -50,16 +50,16 @@ impl NodeStream {
     /// reverse stream instead of a dialed connection.
     pub(crate) fn new(
         info: Arc<NodeInfo>,
-        link: Link,
-        reverse_stream: Option<Carrier>,
-        numbers: Numbers,
+        channels: Channels,
+        reverse_stream: Option<ReverseStream>,
+        call_ids: CallIds,
         options: StreamOptions,
     ) -> Self {
         Self(Arc::new(Driver::new(
             info,
-            link,
+            channels,
             reverse_stream,
-            numbers,
+            call_ids,
             options,
         )))
     }
@@ -79,8 +79,8 @@ impl NodeStream {
     }
 
     /// Returns the call id allocator of the node's manager.
-    pub(crate) fn numbers(&self) -> &Numbers {
-        &self.0.numbers
+    pub(crate) fn call_ids(&self) -> &CallIds {
+        &self.0.call_ids
     }
 
     /// Adds the ids of the calls awaiting a reply to `waiting`.
@@ -89,7 +89,7 @@ impl NodeStream {
     }
 
     /// Returns the number of replies that arrived after their calls were decided.
-    pub(crate) fn late_answers(&self) -> u64 {
+    pub(crate) fn late_replies(&self) -> u64 {
         self.0.state.lock().late()
     }
 
@@ -106,7 +106,7 @@ impl NodeStream {
     ///
     /// Fails if the queue is full, or during the back-off after a failure to open the stream.
     #[inline]
-    pub(crate) fn send(&self, frame: &Frame, origin: Sender) -> Result<(), Status> {
+    pub(crate) fn send(&self, frame: &GrpcFrame, origin: Origin) -> Result<(), Status> {
         self.0.failures.check()?;
         let sent = self.0.state.send(frame, origin);
         let needs_open = sent.map_err(|_| {
@@ -124,7 +124,7 @@ impl NodeStream {
     /// # Errors
     ///
     /// Fails during the back-off after a failure to open the stream.
-    pub(crate) fn send_or_wait(&self, frame: Frame, origin: Sender) -> Result<bool, Status> {
+    pub(crate) fn send_or_wait(&self, frame: GrpcFrame, origin: Origin) -> Result<bool, Status> {
         self.0.failures.check()?;
         let sent = self.0.state.send(&frame, origin);
         let had_capacity = sent.is_ok();
@@ -163,13 +163,13 @@ impl NodeStream {
     }
 
     /// Removes a one-way message that has not been sent yet.
-    pub(crate) fn withdraw(&self, number: CallNumber) {
-        self.0.state.lock().withdraw(number);
+    pub(crate) fn cancel_one_way(&self, number: CallNumber) {
+        self.0.state.lock().cancel_one_way(number);
     }
 
     /// Returns the timeout error of a call sent at `sent`. It names the cause if the node reported
     /// head-of-line blocking.
-    pub(crate) fn late(&self, number: CallNumber, sent: Instant) -> Status {
+    pub(crate) fn deadline_status(&self, number: CallNumber, sent: Instant) -> Status {
         let Some(blocker) = self.0.blocked.since(sent) else {
             return Deadline::exceeded();
         };
@@ -194,7 +194,7 @@ impl NodeStream {
 
     /// Returns `true` if the given handler of this process blocks a call sent to this node at
     /// `sent`. That is a self-deadlock, so the node must be this process.
-    pub(crate) fn is_behind(&self, turn: KeptTurn, sent: Instant) -> bool {
+    pub(crate) fn is_blocked_by(&self, turn: BlockingCall, sent: Instant) -> bool {
         let keeps = |blocker: Blocker| blocker.limit.is_none() && blocker.number == turn.number;
         turn.caller == self.0.info.id
             && self.is_to_itself()
@@ -204,26 +204,26 @@ impl NodeStream {
     /// Returns `true` if the node is this process.
     fn is_to_itself(&self) -> bool {
         let info = &self.0.info;
-        introduces(info.id, &info.messages.metadata)
+        has_node_id(info.id, &info.messages.metadata)
     }
 
     /// Ends the stream and resets the back-off after the node's address has changed.
-    pub(crate) fn move_on(&self) {
-        self.0.failures.forget();
+    pub(crate) fn reset(&self) {
+        self.0.failures.reset();
         self.0.moved.notify_waiters();
     }
 
     /// Skips the remaining back-off, because the node is known to be up.
-    pub(crate) fn hurry(&self) {
+    pub(crate) fn retry_now(&self) {
         self.0.opener.hurry();
-        self.0.failures.hurry();
+        self.0.failures.retry_now();
         self.0.backoff_skipped.notify_waiters();
     }
 
     /// Turns a decided call into a straggler, unless the node has already answered.
     #[inline]
-    pub(crate) fn let_go(&self, number: CallNumber, deadline: Deadline) {
-        let timer = self.0.state.lock().let_go(number, deadline);
+    pub(crate) fn detach(&self, number: CallNumber, deadline: Deadline) {
+        let timer = self.0.state.lock().detach(number, deadline);
         match timer {
             TimerChange::Same => {}
             TimerChange::Earlier => self.0.earlier.notify_one(),

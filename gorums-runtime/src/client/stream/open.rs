@@ -19,20 +19,20 @@ use super::reconnect::{BackoffAction, StreamEnd, broken};
 use super::shared_state::SharedState;
 use crate::client::node_state::DISCONNECTED;
 use crate::client::options::MessageOptions;
-use crate::net::channel::{Link, send};
+use crate::net::channel::{Channels, send};
 use crate::rpc::{Deadline, MessageSize, ServerId, status};
 use crate::util::Mutex;
 use crate::wire::{
-    AttachReverse, CLIENT, CarryingBody, ClientId, EXTENSIONS, FOLLOWS, KEEP_ALIVE, Messages, PATH,
-    QueueBody, ReverseBody, STREAM, StreamNumber,
+    AttachReverse, CLIENT, ClientId, EXTENSIONS, FOLLOWS, InterleavedBody, KEEP_ALIVE,
+    MessageReader, PATH, QueueBody, ReverseBody, STREAM, StreamNumber,
 };
 
 /// Opens successive streams to one node.
 #[derive(Debug)]
 pub(super) struct Opener {
-    link: Link,
+    channels: Channels,
     /// Replaces the dialed connection if the node is a client of this process.
-    reverse_stream: Option<Carrier>,
+    reverse_stream: Option<ReverseStream>,
     options: Arc<MessageOptions>,
     /// The value of the `gorums-client` header. `None` if the OS provides no randomness.
     client: Option<ClientId>,
@@ -42,7 +42,7 @@ pub(super) struct Opener {
 
 /// A stream that the node has accepted.
 pub(super) struct OpenedStream {
-    pub(super) messages: Messages,
+    pub(super) messages: MessageReader,
     pub(super) keepalive: KeepaliveMonitor,
     pub(super) server: Option<ServerId>,
     /// Whether the node supports the extensions of the protocol.
@@ -53,12 +53,12 @@ pub(super) struct OpenedStream {
 
 impl Opener {
     pub(super) fn new(
-        link: Link,
-        reverse_stream: Option<Carrier>,
+        channels: Channels,
+        reverse_stream: Option<ReverseStream>,
         options: Arc<MessageOptions>,
     ) -> Self {
         Self {
-            link,
+            channels,
             reverse_stream,
             options,
             client: ClientId::random(),
@@ -81,8 +81,8 @@ impl Opener {
         }
         let headers = self.headers(stream);
         status::check_headers(PATH, &headers, self.options.max_header_size).map_err(fails)?;
-        let body = Body::new(CarryingBody::new(body, replies));
-        let mut channel = self.link.channel();
+        let body = Body::new(InterleavedBody::new(body, replies));
+        let mut channel = self.channels.channel();
         let ready = channel.ready().await;
         ready.map_err(|error| {
             StreamEnd::new(status::unavailable(error.into()), BackoffAction::None)
@@ -101,7 +101,7 @@ impl Opener {
             .await
             .and_then(|response| response)
             .map_err(|status| self.refused(status))?;
-        let server = self.link.check_answer(&mut response).map_err(fails)?;
+        let server = self.channels.check_response(&mut response).map_err(fails)?;
         let (head, body) = response.into_parts();
         if let Some(status) = status::failure(&head.headers) {
             return Err(self.refused(status));
@@ -109,7 +109,10 @@ impl Opener {
         let keepalive = KeepaliveMonitor::negotiated(&head.headers);
         *self.idle_timeout.lock() = keepalive.timeout();
         Ok(OpenedStream {
-            messages: Messages::new(body, self.options.max_message_size.most_on_stream()),
+            messages: MessageReader::new(
+                body,
+                self.options.max_message_size.max_stream_message_bytes(),
+            ),
             keepalive,
             server,
             is_extended: head.headers.contains_key(EXTENSIONS),
@@ -124,22 +127,22 @@ impl Opener {
 
     /// Returns a future that is ready when the node retires the connection.
     pub(super) fn retired(&self) -> impl Future<Output = ()> + Send + use<> {
-        self.link.retired()
+        self.channels.goaway()
     }
 
     /// Waits until a connection may be attempted again.
     pub(super) async fn until_next_attempt(&self) {
-        self.link.until_next_attempt().await;
+        self.channels.until_next_attempt().await;
     }
 
     /// Allows the next attempt to connect now.
     pub(super) fn hurry(&self) {
-        self.link.hurry();
+        self.channels.retry_now();
     }
 
     /// Gives up the connection, because another stream on it would be as silent.
     pub(super) fn give_up_connection(&self) {
-        self.link.give_up();
+        self.channels.abort();
     }
 
     /// Returns the size limit for replies.
@@ -202,7 +205,7 @@ impl Opener {
 /// It can be opened once, and only sends. The server session reads the replies and
 /// [delivers](super::NodeStream::deliver) them.
 #[derive(Debug)]
-pub(crate) struct Carrier {
+pub(crate) struct ReverseStream {
     /// Attaches the request body to the stream. `None` once used.
     requests: Mutex<Option<AttachReverse>>,
     is_extended: bool,
@@ -210,7 +213,7 @@ pub(crate) struct Carrier {
     gone: CancellationToken,
 }
 
-impl Carrier {
+impl ReverseStream {
     /// Creates a reverse stream. The caller must cancel `gone` when the client disconnects.
     pub(crate) fn new(requests: AttachReverse, is_extended: bool, gone: CancellationToken) -> Self {
         Self {
@@ -236,7 +239,7 @@ impl Carrier {
         sender.send(Box::new(body)).map_err(|_| Self::gone())?;
         let until_gone = UntilGone(Box::pin(self.gone.clone().cancelled_owned()));
         Ok(OpenedStream {
-            messages: Messages::new(Body::new(until_gone), 0),
+            messages: MessageReader::new(Body::new(until_gone), 0),
             keepalive: KeepaliveMonitor::negotiated(&HeaderMap::new()),
             is_extended: self.is_extended,
             may_be_followed: false,
@@ -257,6 +260,6 @@ impl http_body::Body for UntilGone {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         ready!(pin!(&mut self.0).poll(cx));
-        Poll::Ready(Some(Err(Carrier::gone())))
+        Poll::Ready(Some(Err(ReverseStream::gone())))
     }
 }

@@ -15,8 +15,8 @@ use super::reverse::ReverseCalls;
 use super::state::Arrival;
 use crate::rpc::ServerId;
 use crate::wire::{
-    CANCEL, FROM_SERVER, Head, Messages, MethodName, Received, RpcStatus, StreamMessage,
-    StreamNumber,
+    CANCEL, FROM_SERVER, MessageHeader, MessageReader, MethodName, Received, RpcStatus,
+    StreamMessage, StreamNumber,
 };
 
 /// The reader yields after this many reads or bytes, so that callers can consume replies before
@@ -31,7 +31,7 @@ const MAX_DEFERRED_WAKES: usize = 64;
 pub(super) struct Reader<'a> {
     pub(super) driver: &'a Driver,
     pub(super) stream: StreamNumber,
-    pub(super) messages: Messages,
+    pub(super) messages: MessageReader,
     pub(super) keepalive: KeepaliveMonitor,
     pub(super) server: Option<ServerId>,
     /// When the stream started sending requests.
@@ -61,7 +61,7 @@ impl Reader<'_> {
                 ..
             } = self;
             let more = poll_fn(|cx| match messages.poll_more(cx) {
-                Poll::Pending => keepalive.poll(messages.came(), cx).map(|status| {
+                Poll::Pending => keepalive.poll(messages.received_at(), cx).map(|status| {
                     self.driver.opener.give_up_connection();
                     Err(status)
                 }),
@@ -100,11 +100,11 @@ impl Reader<'_> {
         } = self;
         let mut arrival = Arrival {
             opened: self.opened,
-            at: messages.came(),
+            at: messages.received_at(),
             is_measured: true,
             server: self.server,
         };
-        let measures_each = driver.info.observations.sees_each();
+        let measures_each = driver.info.observations.samples_every_reply();
         while let Some(received) = messages.next()? {
             let Received::Message(message) = received else {
                 handle_invalid(driver, *stream, received, reverse.is_some(), &arrival);
@@ -149,7 +149,7 @@ fn handle_invalid(
         Received::TooLarge(message, bytes) => {
             fail(driver, message, &limit.exceeded("reply", bytes), arrival);
         }
-        Received::Message(_) | Received::Malformed(_) => driver.numbers.ignore(1),
+        Received::Message(_) | Received::Malformed(_) => driver.call_ids.ignore(1),
     }
 }
 
@@ -168,7 +168,7 @@ fn fail(driver: &Driver, reply: StreamMessage<'_>, status: &Status, arrival: &Ar
 
 /// Rejects the most recently received reverse call.
 #[cold]
-fn reject_last(driver: &Driver, stream: StreamNumber, messages: &Messages, status: &Status) {
+fn reject_last(driver: &Driver, stream: StreamNumber, messages: &MessageReader, status: &Status) {
     let call = Bytes::copy_from_slice(messages.last());
     if let Ok(call) = StreamMessage::decode(&call, &call) {
         reject(driver, stream, &call, status);
@@ -177,14 +177,14 @@ fn reject_last(driver: &Driver, stream: StreamNumber, messages: &Messages, statu
 
 /// Rejects a reverse call. The rejection is dropped if the send queue is full.
 fn reject(driver: &Driver, stream: StreamNumber, request: &StreamMessage<'_>, status: &Status) {
-    let status = RpcStatus::of(status);
-    let head = Head {
+    let status = RpcStatus::from_status(status);
+    let head = MessageHeader {
         number: request.number(),
         method: Some(MethodName::Received(request.method())),
         status: Some(&status),
-        ..Head::default()
+        ..MessageHeader::default()
     };
-    if let Ok(frame) = head.alone() {
+    if let Ok(frame) = head.encode_empty() {
         driver.state.lock().notify(stream, &frame);
     }
 }

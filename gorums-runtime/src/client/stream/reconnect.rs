@@ -70,7 +70,7 @@ impl Failures {
     ///
     /// Only the first call in a streak skips it entirely. An attempt that reaches the wrong member makes that member retry
     /// too, so members with stale addresses would otherwise trigger each other without pause.
-    pub(super) fn hurry(&self) {
+    pub(super) fn retry_now(&self) {
         let streak = &mut *self.streak.lock();
         if !streak.is_superseded
             && let Some((_, until)) = &mut streak.last
@@ -87,7 +87,7 @@ impl Failures {
     }
 
     /// Forgets all failures.
-    pub(super) fn forget(&self) {
+    pub(super) fn reset(&self) {
         *self.streak.lock() = Streak::default();
         self.any.store(false, Ordering::Release);
     }
@@ -98,7 +98,7 @@ impl Failures {
         let backoff = match end.action {
             BackoffAction::None => return false,
             BackoffAction::Reset => {
-                self.forget();
+                self.reset();
                 return false;
             }
             BackoffAction::Increase => self.backoff,
@@ -189,7 +189,7 @@ mod tests {
         let failures = Failures::new(Backoff::default());
         for is_skipped in [true, false, false] {
             failures.record(&end(BackoffAction::Increase));
-            failures.hurry();
+            failures.retry_now();
             assert_eq!(failures.check().is_ok(), is_skipped);
         }
         tokio::time::advance(Backoff::default().initial()).await;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tonic::Status;
 
-use crate::client::options::{Held, ReplyLimit};
+use crate::client::options::{BufferedReplies, ReplyLimit};
 use crate::rpc::{MethodDescriptor, ServerId};
 use crate::util::Mutex;
 use crate::wire::Payload;
@@ -26,12 +26,12 @@ const MAX_RETAINED_EVENTS: usize = 64;
 const MAX_RETAINED_BYTES: usize = 16 * 1024;
 
 thread_local! {
-    static POOL: RefCell<Vec<(Arc<Inbox>, Mail)>> = const { RefCell::new(Vec::new()) };
+    static POOL: RefCell<Vec<(Arc<ReplyChannel>, EventBatch)>> = const { RefCell::new(Vec::new()) };
 }
 
 /// A multi-producer channel from the streams of all nodes to one call.
 #[derive(Debug)]
-pub(crate) struct Inbox {
+pub(crate) struct ReplyChannel {
     method: &'static MethodDescriptor,
     /// The per-node limit on unread streamed replies.
     limit: ReplyLimit,
@@ -40,15 +40,15 @@ pub(crate) struct Inbox {
 
 #[derive(Debug, Default)]
 struct ChannelState {
-    unread: Mail,
+    unread: EventBatch,
     reader: Option<Waker>,
     /// The unread replies of each node. Empty unless the method streams replies.
-    held: Vec<Held>,
+    held: Vec<BufferedReplies>,
 }
 
 /// A batch of one call's events, in order of arrival.
 #[derive(Debug, Default)]
-pub(crate) struct Mail {
+pub(crate) struct EventBatch {
     events: VecDeque<(u32, Event)>,
     /// The concatenated payloads of copied replies.
     bytes: Vec<u8>,
@@ -80,14 +80,14 @@ pub(crate) enum Reply {
     Shared(Box<Bytes>),
 }
 
-impl Inbox {
+impl ReplyChannel {
     /// Creates the channel of a call to `nodes` nodes, and an empty batch for its receiver. `limit`
     /// applies to streamed replies only.
     pub(crate) fn new(
         method: &'static MethodDescriptor,
         nodes: usize,
         limit: ReplyLimit,
-    ) -> (Arc<Self>, Mail) {
+    ) -> (Arc<Self>, EventBatch) {
         // The thread-local is unavailable during thread exit.
         let spare = POOL.try_with(|spare| spare.borrow_mut().pop());
         let (mut channel, batch) = spare.ok().flatten().unwrap_or_else(|| {
@@ -96,7 +96,7 @@ impl Inbox {
                 limit,
                 state: Mutex::default(),
             };
-            (Arc::new(unused), Mail::default())
+            (Arc::new(unused), EventBatch::default())
         });
         // Pooled channels are uniquely owned.
         if let Some(channel) = Arc::get_mut(&mut channel) {
@@ -104,14 +104,14 @@ impl Inbox {
             channel.limit = limit;
             if method.streams_replies() {
                 let state = channel.state.get_mut();
-                state.held.resize(nodes, Held::default());
+                state.held.resize(nodes, BufferedReplies::default());
             }
         }
         (channel, batch)
     }
 
     /// Returns the channel to the pool, unless a stream still holds it.
-    pub(crate) fn recycle(mut self: Arc<Self>, mut batch: Mail) {
+    pub(crate) fn recycle(mut self: Arc<Self>, mut batch: EventBatch) {
         let Some(channel) = Arc::get_mut(&mut self) else {
             return;
         };
@@ -200,7 +200,7 @@ impl Inbox {
     /// Moves the buffered events into `batch`, which must be empty. Returns `Pending` if there are
     /// none.
     #[inline]
-    pub(crate) fn poll_take(&self, batch: &mut Mail, cx: &mut Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_take(&self, batch: &mut EventBatch, cx: &mut Context<'_>) -> Poll<()> {
         let mut state = self.state.lock();
         if state.unread.events.is_empty() {
             match &mut state.reader {
@@ -215,20 +215,20 @@ impl Inbox {
     }
 
     /// Moves the buffered events, if any, into `batch`, which must be empty.
-    pub(crate) fn take(&self, batch: &mut Mail) {
+    pub(crate) fn take(&self, batch: &mut EventBatch) {
         let _ = self.poll_take(batch, &mut Context::from_waker(Waker::noop()));
     }
 
     /// Releases the capacity of a streamed reply from the node at `index`.
     #[cold]
-    pub(crate) fn note_read(&self, index: usize, bytes: usize) {
+    pub(crate) fn release(&self, index: usize, bytes: usize) {
         if let Some(held) = self.state.lock().held.get_mut(index) {
             held.remove(bytes);
         }
     }
 }
 
-impl Mail {
+impl EventBatch {
     /// Returns the next event and the index of its node.
     #[inline]
     pub(crate) fn next(&mut self) -> Option<(usize, Event)> {

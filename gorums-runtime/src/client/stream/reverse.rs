@@ -10,7 +10,7 @@ use tonic::body::Body;
 
 use crate::rpc::NodeId;
 use crate::util::{Mutex, RwLock};
-use crate::wire::{AttachReverse, Capacity, Frame, MessageSource, Queue, QueueBody};
+use crate::wire::{AttachReverse, Capacity, GrpcFrame, MessageSource, Queue, QueueBody};
 
 /// Serves the calls that nodes make to this client.
 pub(crate) trait ReverseServer: fmt::Debug + Send + Sync {
@@ -132,7 +132,7 @@ impl ReverseCalls {
     /// Fails if no server is running or the queue is full.
     pub(super) fn take(&self, message: &[u8]) -> Result<(), Status> {
         let Self { capacity, .. } = *self;
-        if self.queue()?.push(&Frame::received(message)) {
+        if self.queue()?.push(&GrpcFrame::received(message)) {
             return Ok(());
         }
         let Capacity { messages, bytes } = capacity;
@@ -145,7 +145,7 @@ impl ReverseCalls {
     /// holds them up.
     pub(super) fn cancel(&self, message: &[u8]) {
         if let SessionState::Open { requests, .. } = &*self.state.lock() {
-            requests.push_control(&Frame::received(message));
+            requests.push_control(&GrpcFrame::received(message));
         }
     }
 

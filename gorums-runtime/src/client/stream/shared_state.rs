@@ -3,9 +3,9 @@
 use std::sync::MutexGuard;
 use std::task::{Context, Poll};
 
-use super::state::{NeedsOpen, Sender, StreamState};
+use super::state::{NeedsOpen, Origin, StreamState};
 use crate::util::Mutex;
-use crate::wire::{Burst, Bursts, Frame, StreamNumber};
+use crate::wire::{Batch, BatchSource, GrpcFrame, StreamNumber};
 
 /// A [`StreamState`] behind the stream's only lock.
 ///
@@ -30,13 +30,13 @@ impl SharedState {
     ///
     /// Returns `origin` if the queue is full.
     #[inline]
-    pub(super) fn send(&self, frame: &Frame, origin: Sender) -> Result<NeedsOpen, Sender> {
+    pub(super) fn send(&self, frame: &GrpcFrame, origin: Origin) -> Result<NeedsOpen, Origin> {
         let mut state = self.lock();
-        if !state.has_room(frame.as_slice().len()) {
+        if !state.has_capacity(frame.as_slice().len()) {
             return Err(origin);
         }
         let needs_open = state.send(frame, origin);
-        let task = state.take_sender();
+        let task = state.take_writer();
         drop(state);
         if let Some(task) = task {
             task.wake();
@@ -45,11 +45,11 @@ impl SharedState {
     }
 }
 
-impl Bursts for SharedState {
+impl BatchSource for SharedState {
     fn poll_take(
         &self,
         stream: StreamNumber,
-        burst: &mut Burst,
+        burst: &mut Batch,
         cx: &mut Context<'_>,
     ) -> Poll<bool> {
         self.lock().poll_take(stream, burst, cx)

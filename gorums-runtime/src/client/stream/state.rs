@@ -12,13 +12,13 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
 use super::draining::DrainingStream;
-use super::reply_channel::{Event, Inbox};
+use super::reply_channel::{Event, ReplyChannel};
 use super::stragglers::{Stragglers, TimerChange};
 use super::unacked::{RequestEnd, SMALL_FRAME_BYTES, Unacked};
 use crate::rpc::status::never_sent;
-use crate::rpc::{Deadline, Receipt, ServerId};
+use crate::rpc::{Deadline, SendNotifier, ServerId};
 use crate::wire::{
-    Burst, CANCEL, CallNumber, Capacity, END, Frame, HashCallNumber, Head, QueueState,
+    Batch, CANCEL, CallNumber, Capacity, END, GrpcFrame, HashCallNumber, MessageHeader, QueueState,
     StreamMessage, StreamNumber,
 };
 
@@ -39,7 +39,7 @@ pub(super) struct StreamState {
     /// Whether the current stream has been opened, or is being opened.
     is_started: bool,
     /// Messages waiting for queue capacity, in FIFO order. New messages do not overtake them.
-    parked: VecDeque<(Frame, Sender)>,
+    parked: VecDeque<(GrpcFrame, Origin)>,
     requests: HashMap<CallNumber, Request, HashCallNumber>,
     stragglers: Stragglers,
     cancellations: Cancellations,
@@ -54,7 +54,7 @@ pub(super) struct StreamState {
 #[derive(Debug)]
 pub(crate) struct Request {
     /// The call's reply channel and the node's index in the call. `None` for a straggler.
-    channel: Option<(Arc<Inbox>, usize)>,
+    channel: Option<(Arc<ReplyChannel>, usize)>,
     /// When the call contacted the node.
     started: Instant,
     streams_replies: bool,
@@ -67,11 +67,11 @@ pub(crate) struct Request {
 
 /// The call that a message belongs to.
 #[derive(Debug)]
-pub(crate) enum Sender {
+pub(crate) enum Origin {
     /// A two-way call.
     Call(CallNumber, Request),
     /// A one-way call, which is notified when the message is sent.
-    OneWay(CallNumber, Receipt),
+    OneWay(CallNumber, SendNotifier),
 }
 
 /// Whether the caller must open the stream, because it enqueued the first message.
@@ -106,14 +106,14 @@ pub(super) enum Answer {
 pub(super) struct Interrupted {
     pub(super) requests: Vec<Request>,
     /// The notifiers of unsent one-way messages.
-    pub(super) notifiers: Vec<Receipt>,
+    pub(super) notifiers: Vec<SendNotifier>,
     /// The number of sent but unconfirmed one-way messages.
     pub(super) one_way: u64,
     /// Set if messages are waiting for the next stream.
     pub(super) needs_open: NeedsOpen,
 }
 
-impl Sender {
+impl Origin {
     fn number(&self) -> CallNumber {
         match self {
             Self::Call(number, _) | Self::OneWay(number, _) => *number,
@@ -124,7 +124,7 @@ impl Sender {
 impl Request {
     /// Creates a call's request to the node at `index`.
     pub(crate) fn new(
-        channel: &Arc<Inbox>,
+        channel: &Arc<ReplyChannel>,
         index: usize,
         started: Instant,
         streams_replies: bool,
@@ -219,27 +219,27 @@ impl StreamState {
 
     /// Returns `true` if a message of `bytes` bytes can be enqueued now.
     #[inline]
-    pub(super) fn has_room(&mut self, bytes: usize) -> bool {
-        self.parked.is_empty() && self.queue.make_room(self.capacity, bytes)
+    pub(super) fn has_capacity(&mut self, bytes: usize) -> bool {
+        self.parked.is_empty() && self.queue.ensure_capacity(self.capacity, bytes)
     }
 
     /// Takes the writer's waker. Wake it after [`send`](Self::send), once the lock is released.
     #[inline]
-    pub(super) fn take_sender(&mut self) -> Option<Waker> {
-        self.queue.take_sender()
+    pub(super) fn take_writer(&mut self) -> Option<Waker> {
+        self.queue.take_writer()
     }
 
     /// Enqueues a message. The caller must have checked the capacity.
     #[inline]
-    pub(super) fn send(&mut self, frame: &Frame, origin: Sender) -> NeedsOpen {
+    pub(super) fn send(&mut self, frame: &GrpcFrame, origin: Origin) -> NeedsOpen {
         match origin {
-            Sender::Call(number, mut request) => {
+            Origin::Call(number, mut request) => {
                 self.unacked.add_request(number);
                 request.stream = Some(self.queue.stream());
                 self.requests.insert(number, request);
                 self.queue.push(frame, Some(number), None);
             }
-            Sender::OneWay(number, notifier) => {
+            Origin::OneWay(number, notifier) => {
                 self.unacked.add_one_way();
                 self.queue.push(frame, Some(number), Some(notifier));
             }
@@ -249,8 +249,8 @@ impl StreamState {
 
     /// Parks a message until the queue has capacity. It is then enqueued even if its caller is not
     /// polled.
-    pub(super) fn park(&mut self, frame: Frame, origin: Sender) -> NeedsOpen {
-        self.parked.push_back((frame.set_aside(), origin));
+    pub(super) fn park(&mut self, frame: GrpcFrame, origin: Origin) -> NeedsOpen {
+        self.parked.push_back((frame.shrink(), origin));
         // Capacity may have been freed since the caller checked.
         self.admit()
     }
@@ -269,7 +269,7 @@ impl StreamState {
         let mut needs_open = false;
         while let Some(first) = self.parked.front()
             && let len = first.0.as_slice().len()
-            && self.queue.make_room(self.capacity, len)
+            && self.queue.ensure_capacity(self.capacity, len)
             && let Some((frame, origin)) = self.parked.pop_front()
         {
             needs_open |= self.send(&frame, origin).0;
@@ -283,7 +283,7 @@ impl StreamState {
     pub(super) fn poll_take(
         &mut self,
         stream: StreamNumber,
-        batch: &mut Burst,
+        batch: &mut Batch,
         cx: &mut Context<'_>,
     ) -> Poll<bool> {
         if let Some(draining) = self.draining(stream) {
@@ -413,7 +413,7 @@ impl StreamState {
 
     /// Turns a decided call into a straggler until `deadline`. Cancels the oldest straggler if
     /// there are too many.
-    pub(super) fn let_go(&mut self, number: CallNumber, deadline: Deadline) -> TimerChange {
+    pub(super) fn detach(&mut self, number: CallNumber, deadline: Deadline) -> TimerChange {
         let Some(request) = self.requests.get_mut(&number) else {
             return TimerChange::Same;
         };
@@ -448,33 +448,33 @@ impl StreamState {
     }
 
     /// Removes a queued or parked one-way message.
-    pub(super) fn withdraw(&mut self, number: CallNumber) {
+    pub(super) fn cancel_one_way(&mut self, number: CallNumber) {
         self.remove_parked(number);
         self.remove_queued(number);
     }
 
     /// Removes a message from the queue, if it is there.
     fn remove_queued(&mut self, number: CallNumber) {
-        self.queue.withdraw(number);
+        self.queue.cancel(number);
         // Messages are parked only while the stream is open.
         let _ = self.admit();
     }
 
     /// Sends a cancellation on `stream`.
     fn send_cancel(&mut self, stream: StreamNumber, number: CallNumber) {
-        let cancel = Head {
+        let cancel = MessageHeader {
             number: number.get(),
             entry: Some((CANCEL, "")),
-            ..Head::default()
+            ..MessageHeader::default()
         };
         // Encoding fails only for oversized messages.
-        if let Ok(frame) = cancel.alone() {
+        if let Ok(frame) = cancel.encode_empty() {
             self.notify(stream, &frame);
         }
     }
 
     /// Sends a control message on `stream`, unless that has ended.
-    pub(super) fn notify(&mut self, stream: StreamNumber, frame: &Frame) {
+    pub(super) fn notify(&mut self, stream: StreamNumber, frame: &GrpcFrame) {
         let capacity = self.capacity;
         if self.queue.stream() == stream {
             self.queue.push_control(frame, capacity);
@@ -494,8 +494,8 @@ impl StreamState {
             .parked
             .iter_mut()
             .filter_map(|(_, origin)| match origin {
-                Sender::Call(_, request) => Some(request),
-                Sender::OneWay(..) => None,
+                Origin::Call(_, request) => Some(request),
+                Origin::OneWay(..) => None,
             });
         for request in self.requests.values_mut().chain(waiting) {
             request.drain = (!request.streams_replies).then(|| tracker.token());
@@ -507,7 +507,7 @@ impl StreamState {
         let waiting = self
             .parked
             .iter()
-            .filter(|(_, origin)| matches!(origin, Sender::OneWay(..)));
+            .filter(|(_, origin)| matches!(origin, Origin::OneWay(..)));
         waiting.count() + self.unacked.one_way() as usize
     }
 
@@ -520,7 +520,7 @@ impl StreamState {
     }
 
     /// Enqueues a request whose reply confirms all earlier one-way messages.
-    pub(super) fn send_barrier(&mut self, frame: Frame, origin: Sender) -> NeedsOpen {
+    pub(super) fn send_barrier(&mut self, frame: GrpcFrame, origin: Origin) -> NeedsOpen {
         self.unacked.reset_probe();
         self.park(frame, origin)
     }
@@ -644,7 +644,7 @@ impl StreamState {
 
 /// Returns the error if `message` has an error status or names the wrong method.
 #[inline]
-fn failure(channel: &Inbox, message: &StreamMessage<'_>) -> Option<Status> {
+fn failure(channel: &ReplyChannel, message: &StreamMessage<'_>) -> Option<Status> {
     let failure = message.failure();
     failure.or_else(|| (!channel.is_of_method(message.method())).then(|| channel.other_method()))
 }

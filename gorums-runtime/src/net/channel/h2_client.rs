@@ -21,10 +21,10 @@ use tokio::task::JoinSet;
 use tonic::{ConnectError, Status};
 
 use super::retry::{TransparentRetry, with_delivery};
-use crate::net::dial::Attempts;
-use crate::net::io::{MAX_FRAME, unread};
-use crate::rpc::status::{self, Unsent};
-use crate::rpc::{Deadline, Receipt};
+use crate::net::dial::Reconnector;
+use crate::net::io::{MAX_FRAME_BYTES, unread};
+use crate::rpc::status::{self, ConnectionClosed};
+use crate::rpc::{Deadline, SendNotifier};
 use crate::util::{Mutex, Tasks, debug_fields};
 
 /// The number of reset streams that a connection remembers, so that it can ignore their late replies.
@@ -46,7 +46,7 @@ pub(crate) struct H2Client(Arc<Inner>);
 struct Inner {
     origin: Uri,
     user_agent: HeaderValue,
-    attempts: Attempts,
+    attempts: Reconnector,
     tasks: Tasks,
     state: Mutex<ConnectionState>,
     /// The strong count tracks the calls that await response headers.
@@ -67,7 +67,7 @@ impl H2Client {
     pub(super) fn new(
         origin: Uri,
         user_agent: HeaderValue,
-        attempts: Attempts,
+        attempts: Reconnector,
         tasks: Tasks,
     ) -> Self {
         Self(Arc::new(Inner {
@@ -81,7 +81,7 @@ impl H2Client {
     }
 
     /// Returns the status for a call that timed out. It mentions the server's stream limit if that was reached.
-    pub(crate) fn late(&self) -> Status {
+    pub(crate) fn deadline_status(&self) -> Status {
         let exceeded = Deadline::exceeded();
         let max_streams = match &*self.0.state.lock() {
             ConnectionState::Connected(connection) => connection.current_max_send_streams(),
@@ -102,7 +102,7 @@ impl H2Client {
         &self,
         request: impl Fn() -> http::Request<()>,
         frame: Bytes,
-        notifier: Option<Receipt>,
+        notifier: Option<SendNotifier>,
     ) -> Result<http::Response<ResponseBody>, Status> {
         let mut retry = TransparentRetry::default();
         loop {
@@ -118,7 +118,7 @@ impl H2Client {
         &self,
         request: http::Request<()>,
         frame: Bytes,
-        notifier: Option<Receipt>,
+        notifier: Option<SendNotifier>,
     ) -> Result<http::Response<ResponseBody>, Status> {
         if let Some(connection) = self.connected() {
             return self.send(connection, request, frame, notifier).await;
@@ -141,7 +141,7 @@ impl H2Client {
         mut connection: SendRequest<Bytes>,
         mut request: http::Request<()>,
         frame: Bytes,
-        notifier: Option<Receipt>,
+        notifier: Option<SendNotifier>,
     ) -> Result<http::Response<ResponseBody>, Status> {
         let _in_flight = Arc::clone(&self.0.in_flight);
         let mut uri = self.0.origin.clone().into_parts();
@@ -154,12 +154,12 @@ impl H2Client {
             .or_insert_with(|| self.0.user_agent.clone());
         let (mut response, mut body) = connection
             .send_request(request, false)
-            .map_err(|error| Status::from_error(Box::new(Unsent(error))))?;
+            .map_err(|error| Status::from_error(Box::new(ConnectionClosed(error))))?;
         if let Some(notifier) = notifier {
             poll_fn(|cx| connection.poll_ready(cx))
                 .await
                 .map_err(failed)?;
-            notifier.sign(Ok(()));
+            notifier.complete(Ok(()));
         }
         drop(connection);
         let response = match body.send_data(frame, true) {
@@ -221,12 +221,12 @@ impl H2Client {
 debug_fields!(H2Client, |it| (it.0.origin));
 
 /// Connects with the same settings as a tonic channel, and spawns the connection task.
-async fn connect(attempts: Attempts, tasks: Tasks) -> Connected {
+async fn connect(attempts: Reconnector, tasks: Tasks) -> Connected {
     let connection = attempts.connect().await.map_err(connect_error)?;
     let (requests, connection) = h2::client::Builder::new()
         .initial_window_size(STREAM_WINDOW)
         .initial_connection_window_size(unread(STREAM_WINDOW))
-        .max_frame_size(MAX_FRAME)
+        .max_frame_size(MAX_FRAME_BYTES)
         .max_header_list_size(16 << 10)
         .max_send_buffer_size(1 << 20)
         .initial_max_send_streams(INITIAL_MAX_STREAMS)

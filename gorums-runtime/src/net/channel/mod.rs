@@ -5,7 +5,7 @@ mod retry;
 mod sanitize;
 
 pub(crate) use retry::send;
-pub(crate) use sanitize::checked;
+pub(crate) use sanitize::sanitize_response;
 
 use std::io;
 use std::net::SocketAddr;
@@ -21,14 +21,14 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use self::h2_client::{H2Client, MAX_RESET_STREAMS, STREAM_WINDOW};
-use crate::net::dial::{Attempts, Begun, ConnectionOptions, KeepAlive};
-use crate::net::io::{MAX_FRAME, unread};
-use crate::rpc::{Address, Answerer, Deadline, NodeAddress, ServerId, Transport, status};
+use crate::net::dial::{ConnectionOptions, KeepAlive, PrefacedIo, Reconnector};
+use crate::net::io::{MAX_FRAME_BYTES, unread};
+use crate::rpc::{Address, Deadline, ExpectedPeer, NodeAddress, ServerId, Transport, status};
 use crate::util::{Mutex, RwLock, Tasks, debug_fields};
 
 /// The channels to one node. Clones share them, even after the node's address changes.
 #[derive(Clone, Debug)]
-pub(crate) struct Link(Arc<Inner>);
+pub(crate) struct Channels(Arc<Inner>);
 
 struct Inner {
     target: RwLock<Arc<Target>>,
@@ -42,17 +42,17 @@ debug_fields!(Inner, |it| (it.target));
 struct Target {
     channel: Channel,
     /// A separate connection for bulk transfers, so that they do not block `channel`. Created on first use.
-    beside: OnceLock<Channel>,
+    bulk: OnceLock<Channel>,
     endpoint: Endpoint,
     /// The server that answered last, if it announced an instance id.
     server: Mutex<Option<ServerId>>,
 }
 
-impl Link {
+impl Channels {
     fn new(channel: Channel, endpoint: Endpoint) -> Self {
         let target = Target {
             channel,
-            beside: OnceLock::new(),
+            bulk: OnceLock::new(),
             endpoint,
             server: Mutex::default(),
         };
@@ -86,7 +86,7 @@ impl Link {
         let mut target = self.0.target.write();
         let old = std::mem::replace(&mut *target, new);
         drop(target);
-        old.endpoint.attempts.give_up();
+        old.endpoint.attempts.abort();
     }
 
     #[inline]
@@ -99,37 +99,37 @@ impl Link {
     }
 
     /// Returns the channel for bulk transfers, which has its own connection.
-    pub(crate) fn beside(&self) -> Channel {
+    pub(crate) fn bulk(&self) -> Channel {
         let target = self.target();
         let beside = || target.endpoint.bulk_channel();
-        target.beside.get_or_init(beside).clone()
+        target.bulk.get_or_init(beside).clone()
     }
 
     /// Returns the faster client for unary calls, or `None` if an option requires tonic's channel.
-    pub(crate) fn direct(&self) -> Option<H2Client> {
-        self.0.target.read().endpoint.direct.clone()
+    pub(crate) fn h2_client(&self) -> Option<H2Client> {
+        self.0.target.read().endpoint.h2_client.clone()
     }
 
     /// Returns the status for a plain gRPC call that timed out.
-    pub(crate) fn late(&self) -> Status {
-        let direct = self.direct();
-        direct.map_or_else(Deadline::exceeded, |direct| direct.late())
+    pub(crate) fn deadline_status(&self) -> Status {
+        let h2_client = self.h2_client();
+        h2_client.map_or_else(Deadline::exceeded, |h2_client| h2_client.deadline_status())
     }
 
     /// Returns the IP address of the most recent connection, if any.
-    pub(crate) fn reached(&self) -> Option<SocketAddr> {
-        self.target().endpoint.attempts.reached()
+    pub(crate) fn last_address(&self) -> Option<SocketAddr> {
+        self.target().endpoint.attempts.last_address()
     }
 
     /// Returns when the most recent connection was established, if any.
-    pub(crate) fn connected(&self) -> Option<Instant> {
-        self.target().endpoint.attempts.connected()
+    pub(crate) fn connected_at(&self) -> Option<Instant> {
+        self.target().endpoint.attempts.connected_at()
     }
 
     /// Returns a future that completes when the node sends GOAWAY on the main channel. A GOAWAY on an earlier
     /// connection can also complete it.
-    pub(crate) fn retired(&self) -> impl Future<Output = ()> + Send + use<> {
-        self.target().endpoint.retired()
+    pub(crate) fn goaway(&self) -> impl Future<Output = ()> + Send + use<> {
+        self.target().endpoint.goaway()
     }
 
     /// Waits until a connection may be attempted again.
@@ -139,24 +139,24 @@ impl Link {
     }
 
     /// Allows the next attempt to connect now.
-    pub(crate) fn hurry(&self) {
-        self.target().endpoint.attempts.hurry();
+    pub(crate) fn retry_now(&self) {
+        self.target().endpoint.attempts.retry_now();
     }
 
     /// Checks that a response is gRPC and comes from the expected node and cluster. Returns the server's id, if known.
     ///
     /// A wrong identity also aborts the connections, since a new one may reach the right node.
-    pub(crate) fn check_answer<B>(
+    pub(crate) fn check_response<B>(
         &self,
         response: &mut http::Response<B>,
     ) -> Result<Option<ServerId>, Status> {
-        if let Some(status) = status::of_http(response.status(), response.headers()) {
+        if let Some(status) = status::from_http(response.status(), response.headers()) {
             return Err(status);
         }
         let target = self.target();
         let endpoint = &target.endpoint;
-        let checked = endpoint.answerer.check(response.headers());
-        checked.inspect_err(|_| endpoint.attempts.give_up())?;
+        let checked = endpoint.expected_peer.check(response.headers());
+        checked.inspect_err(|_| endpoint.attempts.abort())?;
         let server = ServerId::take(response.headers_mut(), endpoint.attempts.proved());
         let Some(on_new_server) = self.0.on_new_server.get() else {
             return Ok(None);
@@ -169,19 +169,19 @@ impl Link {
     }
 
     /// Aborts the connections to an unresponsive node. The next request reconnects.
-    pub(crate) fn give_up(&self) {
-        self.target().endpoint.attempts.give_up();
+    pub(crate) fn abort(&self) {
+        self.target().endpoint.attempts.abort();
     }
 }
 
 /// The address and settings from which a node's channels are created.
 #[derive(Clone, Debug)]
 pub(crate) struct Endpoint {
-    attempts: Attempts,
+    attempts: Reconnector,
     endpoint: tonic::transport::Endpoint,
     /// The faster client for unary calls, if the options allow it.
-    direct: Option<H2Client>,
-    answerer: Answerer,
+    h2_client: Option<H2Client>,
+    expected_peer: ExpectedPeer,
     /// Notified of each GOAWAY, except on the bulk channel.
     on_goaway: watch::Sender<()>,
 }
@@ -194,10 +194,10 @@ impl Endpoint {
         tasks: Tasks,
     ) -> Result<Self, tonic::transport::Error> {
         let origin = uri(address, options.scheme());
-        let attempts = Attempts::new(address, options, tasks.clone());
+        let attempts = Reconnector::new(address, options, tasks.clone());
         let mut endpoint = Channel::builder(destination(&origin, options))
             .origin(origin.clone())
-            .max_frame_size(MAX_FRAME)
+            .max_frame_size(MAX_FRAME_BYTES)
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(unread(STREAM_WINDOW))
             .http2_max_concurrent_reset_streams(MAX_RESET_STREAMS)
@@ -211,25 +211,25 @@ impl Endpoint {
         if let Some(user_agent) = &options.user_agent {
             endpoint = endpoint.user_agent(user_agent.as_str())?;
         }
-        if let Some(adjustment) = &options.adjustment {
+        if let Some(adjustment) = &options.endpoint_hook {
             endpoint = (adjustment.0)(&address.spec(), endpoint);
         }
         // Set last, so that the user's function cannot make the connection outlive its manager.
         let endpoint = endpoint.executor(tasks.clone());
-        let direct = h2_client(&origin, options, &attempts, tasks);
+        let h2_client = h2_client(&origin, options, &attempts, tasks);
         Ok(Self {
             attempts,
             endpoint,
-            direct,
-            answerer: options.answerer(address.id),
+            h2_client,
+            expected_peer: options.expected_peer(address.id),
             on_goaway: watch::Sender::new(()),
         })
     }
 
     /// Connects, and returns the channels once the connection is established.
-    pub(crate) async fn connect(&self, transport: Transport) -> Result<Link, Status> {
-        if let (Transport::Grpc, Some(direct)) = (transport, &self.direct) {
-            direct.ready().await?;
+    pub(crate) async fn connect(&self, transport: Transport) -> Result<Channels, Status> {
+        if let (Transport::Grpc, Some(h2_client)) = (transport, &self.h2_client) {
+            h2_client.ready().await?;
             return Ok(self.connect_lazy());
         }
         let channel = self
@@ -237,12 +237,12 @@ impl Endpoint {
             .connect_with_connector(self.service(Some(self.on_goaway.clone())))
             .await;
         let channel = channel.map_err(|error| status::unavailable(error.into()))?;
-        Ok(self.link(channel))
+        Ok(self.channels(channel))
     }
 
     /// Returns channels that connect on first use.
-    pub(crate) fn connect_lazy(&self) -> Link {
-        self.link(self.channel_lazy())
+    pub(crate) fn connect_lazy(&self) -> Channels {
+        self.channels(self.channel_lazy())
     }
 
     /// Returns a channel that connects when it is first used.
@@ -257,12 +257,12 @@ impl Endpoint {
             .connect_with_connector_lazy(self.service(None))
     }
 
-    fn link(&self, channel: Channel) -> Link {
-        Link::new(channel, self.clone())
+    fn channels(&self, channel: Channel) -> Channels {
+        Channels::new(channel, self.clone())
     }
 
     /// Returns a future that completes at the next GOAWAY.
-    fn retired(&self) -> impl Future<Output = ()> + Send + use<> {
+    fn goaway(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut on_goaway = self.on_goaway.subscribe();
         async move {
             if on_goaway.changed().await.is_err() {
@@ -281,8 +281,8 @@ impl Endpoint {
             async move {
                 let connection = attempts.connect().await?;
                 Ok(TokioIo::new(match on_goaway {
-                    Some(on_goaway) => connection.watched(on_goaway),
-                    None => connection.for_large(),
+                    Some(on_goaway) => connection.notify_goaway(on_goaway),
+                    None => connection.for_bulk(),
                 }))
             }
             .boxed()
@@ -292,8 +292,12 @@ impl Endpoint {
 
 /// The bounds that tonic requires of a connector.
 trait ConnectService:
-    tower::Service<http::Uri, Response = TokioIo<Begun>, Error = io::Error, Future: Send + Unpin>
-    + Send
+    tower::Service<
+        http::Uri,
+        Response = TokioIo<PrefacedIo>,
+        Error = io::Error,
+        Future: Send + Unpin,
+    > + Send
     + Clone
     + 'static
 {
@@ -302,7 +306,7 @@ trait ConnectService:
 impl<S> ConnectService for S where
     S: tower::Service<
             http::Uri,
-            Response = TokioIo<Begun>,
+            Response = TokioIo<PrefacedIo>,
             Error = io::Error,
             Future: Send + Unpin,
         > + Send
@@ -315,10 +319,10 @@ impl<S> ConnectService for S where
 fn h2_client(
     origin: &http::Uri,
     options: &ConnectionOptions,
-    attempts: &Attempts,
+    attempts: &Reconnector,
     tasks: Tasks,
 ) -> Option<H2Client> {
-    if options.keep_alive.is_some() || options.adjustment.is_some() {
+    if options.keep_alive.is_some() || options.endpoint_hook.is_some() {
         return None;
     }
     let ours = concat!("gorums-rs/", env!("CARGO_PKG_VERSION"));

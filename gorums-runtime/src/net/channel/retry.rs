@@ -14,7 +14,7 @@ use tonic::body::Body;
 use tonic::transport::Channel;
 use tower::{Service, ServiceExt};
 
-use crate::rpc::status::{self, Fate};
+use crate::rpc::status::{self, Delivery};
 
 /// The limit on request bytes buffered for a retry. The first chunk may exceed it.
 const MAX_REPLAY_BYTES: usize = 256 * 1024;
@@ -58,7 +58,7 @@ pub(crate) async fn send(
 
 /// Records whether a request was delivered. `status` must be the failure of that request's last attempt, before any response.
 pub(super) fn with_delivery(status: Status) -> Status {
-    if status::fate(&status) == Fate::Unknown && !status::could_not_connect(&status) {
+    if status::delivery(&status) == Delivery::Unknown && !status::could_not_connect(&status) {
         status
     } else {
         status::never_sent(&status)
@@ -75,10 +75,10 @@ pub(super) struct TransparentRetry {
 impl TransparentRetry {
     /// Records a failure, and returns whether a retry is safe and within the limits.
     pub(super) fn should_retry(&mut self, error: &(dyn Error + 'static)) -> bool {
-        match status::fate(error) {
-            Fate::Unsent => self.unsent += 1,
-            Fate::Refused => self.refused += 1,
-            Fate::Unknown => return false,
+        match status::delivery(error) {
+            Delivery::Unsent => self.unsent += 1,
+            Delivery::Refused => self.refused += 1,
+            Delivery::Unknown => return false,
         }
         self.unsent <= MAX_UNSENT_RETRIES && self.refused <= 1
     }

@@ -26,7 +26,7 @@ const GRPC_HEADERS: [HeaderName; 4] = [
 ];
 
 /// Sanitizes a response's headers and trailers, and normalises its errors. The body holds `guard` until it is dropped.
-pub(crate) fn checked<K: Send + Unpin + 'static>(
+pub(crate) fn sanitize_response<K: Send + Unpin + 'static>(
     response: http::Response<Body>,
     deadline: Deadline,
     guard: K,
@@ -44,7 +44,7 @@ pub(crate) fn checked<K: Send + Unpin + 'static>(
 
 /// Removes or repairs headers that tonic 0.14 would panic on or misread.
 fn sanitize_headers(headers: &mut HeaderMap) {
-    status::mend(headers);
+    status::sanitize(headers);
     if headers.len() > MAX_HEADERS {
         let needed = GRPC_HEADERS.into_iter().filter_map(|name| {
             let value = headers.get(&name)?.clone();

@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 use tokio::net::UnixStream;
 
 use crate::net::io::{BoxedConnection, Connection, Wrapped, Wrapper};
-use crate::util::{Panicked, debug_fields, guard, guarded};
+use crate::util::{Panicked, catch_panic, catch_panic_async, debug_fields};
 
 type ConnectFn =
     dyn Fn(SocketAddr) -> BoxFuture<'static, io::Result<BoxedConnection>> + Send + Sync;
@@ -64,7 +64,7 @@ impl Connector {
         let dial = Arc::new(dial);
         Self(Arc::new(move |address| {
             let dial = Arc::clone(&dial);
-            let connecting = guarded(async move { dial(address).await });
+            let connecting = catch_panic_async(async move { dial(address).await });
             async move {
                 let connection = connecting.await.unwrap_or_else(|Panicked(message)| {
                     let error = format!("the connector panicked for {address}: {message}");
@@ -100,7 +100,7 @@ impl<C: Connection> Wrapper for CatchPanicIo<C> {
             let error = "the connection has already panicked";
             return Poll::Ready(Err(io::Error::other(error)));
         };
-        guard(|| operation(Pin::new(connection), cx)).unwrap_or_else(|panicked| {
+        catch_panic(|| operation(Pin::new(connection), cx)).unwrap_or_else(|panicked| {
             self.0 = None;
             let error = format!("the connection panicked: {}", panicked.0);
             Poll::Ready(Err(io::Error::other(error)))
@@ -109,6 +109,7 @@ impl<C: Connection> Wrapper for CatchPanicIo<C> {
 
     fn is_write_vectored(&self) -> bool {
         let connection = self.0.as_ref();
-        connection.is_some_and(|connection| guard(|| connection.is_write_vectored()) == Ok(true))
+        connection
+            .is_some_and(|connection| catch_panic(|| connection.is_write_vectored()) == Ok(true))
     }
 }

@@ -11,10 +11,10 @@ use tokio::time::sleep;
 
 use super::connector::Connector;
 use super::options::ConnectionOptions;
-use super::preface::Begun;
+use super::preface::PrefacedIo;
 use super::resolver::Resolver;
 #[cfg(feature = "_tls-any")]
-use crate::net::tls::Dialled;
+use crate::net::tls::ClientTls;
 use crate::net::tls::TlsError;
 #[cfg(unix)]
 use crate::rpc::Address;
@@ -31,14 +31,14 @@ pub(super) struct Dial {
     timeout: Duration,
     connector: Connector,
     resolver: Resolver,
-    reached: Mutex<Option<LastAddress>>,
+    last_address: Mutex<Option<LastAddress>>,
     #[cfg(feature = "_tls-any")]
-    tls: Option<Dialled>,
+    tls: Option<ClientTls>,
 }
 
 /// A new connection, with the peer's address and proved identity.
 pub(super) struct Established {
-    pub(super) connection: Begun,
+    pub(super) connection: PrefacedIo,
     pub(super) address: SocketAddr,
     pub(super) proved: ProvedIdentity,
 }
@@ -95,26 +95,26 @@ impl Dial {
                 _ => options.connector.clone(),
             },
             resolver: options.resolver.clone(),
-            reached: Mutex::default(),
+            last_address: Mutex::default(),
             #[cfg(feature = "_tls-any")]
             tls: options.tls.clone(),
         }
     }
 
     /// Returns the IP address of the most recent connection, if any.
-    pub(super) fn reached(&self) -> Option<SocketAddr> {
-        self.reached.lock().map(|reached| reached.address)
+    pub(super) fn last_address(&self) -> Option<SocketAddr> {
+        self.last_address.lock().map(|reached| reached.address)
     }
 
     /// Makes later attempts try the most recent address last.
-    pub(super) fn give_up(&self) {
-        if let Some(reached) = &mut *self.reached.lock() {
+    pub(super) fn demote_last_address(&self) {
+        if let Some(reached) = &mut *self.last_address.lock() {
             reached.rank = usize::MAX;
         }
     }
 
     /// Resolves the node's name, and returns the first connection that completes the HTTP/2 preface.
-    pub(super) async fn once(&self) -> io::Result<Established> {
+    pub(super) async fn connect(&self) -> io::Result<Established> {
         let stage = Stage::default();
         let connecting = tokio::time::timeout(self.timeout, self.race(&stage)).await;
         connecting.unwrap_or_else(|_| Err(stage.timed_out(self.timeout)))
@@ -133,7 +133,7 @@ impl Dial {
         let mut racing = FuturesUnordered::new();
         let mut failure = None;
         while let Some(address) = addresses.next() {
-            racing.push(async move { (address, self.begin(address, stage).await) });
+            racing.push(async move { (address, self.connect_to(address, stage).await) });
             let is_last = addresses.len() == 0;
             let mut attempt_delay = Box::pin(sleep(ATTEMPT_DELAY));
             while !racing.is_empty() {
@@ -144,7 +144,7 @@ impl Dial {
                 };
                 match outcome {
                     Ok(connection) => {
-                        *self.reached.lock() = Some(LastAddress { address, rank: 0 });
+                        *self.last_address.lock() = Some(LastAddress { address, rank: 0 });
                         return Ok(connection);
                     }
                     // A TLS error is more informative than a refused connection at another address.
@@ -168,7 +168,7 @@ impl Dial {
     /// Interleaves IPv4 and IPv6 addresses. The most recently used address goes first, or last if it was demoted.
     fn sort_addresses(&self, addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
         let is_first_ipv6 = addresses.first().is_some_and(SocketAddr::is_ipv6);
-        let reached = *self.reached.lock();
+        let reached = *self.last_address.lock();
         let mut counts = [0; 2];
         let mut ranked: Vec<_> = addresses
             .into_iter()
@@ -186,18 +186,18 @@ impl Dial {
     }
 
     /// Connects to `address`, and performs the TLS handshake and the HTTP/2 preface.
-    async fn begin(&self, address: SocketAddr, stage: &Stage) -> io::Result<Established> {
+    async fn connect_to(&self, address: SocketAddr, stage: &Stage) -> io::Result<Established> {
         let connection = self.connector.connect(address).await?;
         stage.reach(Stage::TLS);
         let proved = ProvedIdentity::default();
         #[cfg(feature = "_tls-any")]
         let (connection, proved) = match &self.tls {
-            Some(tls) => tls.shake_hands(connection, &self.node, address).await?,
+            Some(tls) => tls.handshake(connection, &self.node, address).await?,
             None => (connection, proved),
         };
         stage.reach(Stage::HTTP2);
         Ok(Established {
-            connection: Begun::begin(connection).await?,
+            connection: PrefacedIo::handshake(connection).await?,
             address,
             proved,
         })

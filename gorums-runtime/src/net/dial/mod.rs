@@ -10,7 +10,7 @@ mod resolver;
 
 pub use backoff::Backoff;
 pub(crate) use connector::Connector;
-pub(crate) use options::{Adjustment, ConnectionOptions, KeepAlive};
-pub(crate) use preface::Begun;
-pub(crate) use reconnect::Attempts;
+pub(crate) use options::{ConnectionOptions, EndpointHook, KeepAlive};
+pub(crate) use preface::PrefacedIo;
+pub(crate) use reconnect::Reconnector;
 pub(crate) use resolver::Resolver;

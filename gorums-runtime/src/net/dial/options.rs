@@ -9,8 +9,8 @@ use super::backoff::Backoff;
 use super::connector::Connector;
 use super::resolver::Resolver;
 #[cfg(feature = "_tls-any")]
-use crate::net::tls::Dialled;
-use crate::rpc::{Answerer, Introduction, NodeId, NodeSpec};
+use crate::net::tls::ClientTls;
+use crate::rpc::{ExpectedPeer, LocalIdentity, NodeId, NodeSpec};
 use crate::util::debug_fields;
 
 /// The options that all connections of a manager share.
@@ -24,10 +24,10 @@ pub(crate) struct ConnectionOptions {
     pub(crate) user_agent: Option<String>,
     /// `None` if the connections are not encrypted.
     #[cfg(feature = "_tls-any")]
-    pub(crate) tls: Option<Dialled>,
-    pub(crate) adjustment: Option<Adjustment>,
+    pub(crate) tls: Option<ClientTls>,
+    pub(crate) endpoint_hook: Option<EndpointHook>,
     /// The identity of this process, if it is a system member.
-    pub(crate) introduction: Option<Introduction>,
+    pub(crate) local_identity: Option<LocalIdentity>,
     /// Whether to reject a node that responds with an unexpected id.
     pub(crate) check_node_ids: bool,
 }
@@ -44,8 +44,8 @@ impl ConnectionOptions {
             user_agent: None,
             #[cfg(feature = "_tls-any")]
             tls: None,
-            adjustment: None,
-            introduction: None,
+            endpoint_hook: None,
+            local_identity: None,
             check_node_ids: false,
         }
     }
@@ -54,18 +54,18 @@ impl ConnectionOptions {
     pub(crate) fn in_process(&self, connector: Connector) -> Self {
         Self {
             connector,
-            resolver: Resolver::unneeded(),
-            introduction: self.introduction.clone(),
+            resolver: Resolver::placeholder(),
+            local_identity: self.local_identity.clone(),
             check_node_ids: self.check_node_ids,
             ..Self::new(self.connect_timeout)
         }
     }
 
     /// Returns the identity expected in the responses of node `id`.
-    pub(crate) fn answerer(&self, id: NodeId) -> Answerer {
-        Answerer {
+    pub(crate) fn expected_peer(&self, id: NodeId) -> ExpectedPeer {
+        ExpectedPeer {
             node_id: self.check_node_ids.then_some(id),
-            introduction: self.introduction.clone(),
+            local_identity: self.local_identity.clone(),
         }
     }
 
@@ -88,10 +88,10 @@ pub(crate) struct KeepAlive {
     pub(crate) timeout: Duration,
 }
 
-type Adjust = dyn Fn(&NodeSpec, Endpoint) -> Endpoint + Send + Sync;
+type EndpointFn = dyn Fn(&NodeSpec, Endpoint) -> Endpoint + Send + Sync;
 
 /// A user function that customises a node's tonic endpoint.
 #[derive(Clone)]
-pub(crate) struct Adjustment(pub(crate) Arc<Adjust>);
+pub(crate) struct EndpointHook(pub(crate) Arc<EndpointFn>);
 
-debug_fields!(Adjustment, |_| {});
+debug_fields!(EndpointHook, |_| {});

@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
 
-use crate::net::io::{BoxedConnection, Frames, LargeTransfer, Turns};
+use crate::net::io::{BoxedConnection, BulkTransfer, GoAwayDetector, IoBudget};
 use crate::net::tls::TlsError;
 
 /// The HTTP/2 client preface. The server responds with a SETTINGS frame.
@@ -29,25 +29,25 @@ const MAX_READ_AHEAD_BYTES: usize = 4096;
 
 /// A connection on which the server has responded to the HTTP/2 preface. h2 still performs its own handshake, so this
 /// type discards h2's preface and replays the server's first bytes.
-pub(crate) struct Begun {
+pub(crate) struct PrefacedIo {
     connection: BoxedConnection,
     /// The bytes of h2's preface that remain to be discarded.
     preface_to_skip: usize,
     /// The bytes that were received before HTTP/2 took the connection over.
     unread: Vec<u8>,
     given_up: Arc<GivenUp>,
-    budget: Turns,
+    budget: IoBudget,
     /// Set if the connection is dedicated to bulk transfers.
-    bulk: Option<LargeTransfer>,
-    detector: Frames,
+    bulk: Option<BulkTransfer>,
+    detector: GoAwayDetector,
     /// Notified of the first GOAWAY, and `None` afterwards.
     on_goaway: Option<watch::Sender<()>>,
 }
 
-impl Begun {
+impl PrefacedIo {
     /// Sends the preface and waits for the first response byte. Fails if the node closes the connection or uses another
     /// protocol.
-    pub(super) async fn begin(mut connection: BoxedConnection) -> io::Result<Self> {
+    pub(super) async fn handshake(mut connection: BoxedConnection) -> io::Result<Self> {
         let written = async {
             connection.write_all(PREFACE).await?;
             connection.flush().await
@@ -71,9 +71,9 @@ impl Begun {
                 preface_to_skip: PREFACE.len(),
                 unread: vec![SETTINGS_FIRST_BYTE],
                 given_up: Arc::default(),
-                budget: Turns::default(),
+                budget: IoBudget::default(),
                 bulk: None,
-                detector: Frames::default(),
+                detector: GoAwayDetector::default(),
                 on_goaway: None,
             }),
             (Ok(_), [TLS_ALERT]) => Err(refused(TlsError::Required)),
@@ -96,17 +96,17 @@ impl Begun {
                 None => break,
             }
         }
-        self.given_up.check().is_ok() && !Frames::default().pass(&self.unread)
+        self.given_up.check().is_ok() && !GoAwayDetector::default().scan(&self.unread)
     }
 
     /// Dedicates the connection to bulk transfers.
-    pub(crate) fn for_large(mut self) -> Self {
-        self.bulk = Some(self.budget.begin_large());
+    pub(crate) fn for_bulk(mut self) -> Self {
+        self.bulk = Some(self.budget.start_bulk());
         self
     }
 
     /// Notifies `on_goaway` when the node sends GOAWAY.
-    pub(crate) fn watched(mut self, on_goaway: watch::Sender<()>) -> Self {
+    pub(crate) fn notify_goaway(mut self, on_goaway: watch::Sender<()>) -> Self {
         self.on_goaway = Some(on_goaway);
         self
     }
@@ -114,7 +114,7 @@ impl Begun {
     /// Scans received bytes for GOAWAY.
     fn scan(&mut self, bytes: &[u8]) {
         if self.on_goaway.is_some()
-            && self.detector.pass(bytes)
+            && self.detector.scan(bytes)
             && let Some(on_goaway) = self.on_goaway.take()
         {
             on_goaway.send_replace(());
@@ -134,7 +134,7 @@ impl Begun {
     }
 }
 
-impl AsyncRead for Begun {
+impl AsyncRead for PrefacedIo {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -151,7 +151,7 @@ impl AsyncRead for Begun {
         let before = buffer.filled().len();
         let read = self.connection.as_mut().poll_read(cx, buffer);
         let bytes = &buffer.filled()[before..];
-        self.budget.count_moved(cx, bytes.len());
+        self.budget.charge(cx, bytes.len());
         self.scan(bytes);
         if read.is_pending() {
             self.given_up.register(cx.waker())?;
@@ -160,7 +160,7 @@ impl AsyncRead for Begun {
     }
 }
 
-impl AsyncWrite for Begun {
+impl AsyncWrite for PrefacedIo {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,

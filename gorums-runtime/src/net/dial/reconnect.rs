@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep_until};
 use super::backoff::Backoff;
 use super::happy_eyeballs::{Dial, Established};
 use super::options::ConnectionOptions;
-use super::preface::{Begun, GivenUp};
+use super::preface::{GivenUp, PrefacedIo};
 use crate::rpc::{NodeAddress, ProvedIdentity};
 use crate::util::{AbortOnDrop, Mutex, Tasks};
 
@@ -24,7 +24,7 @@ const MAX_UNCHECKED_AGE: Duration = Duration::from_millis(50);
 /// An attempt succeeds only when the node responds in HTTP/2: a proxy may accept connections for a node that is down,
 /// and a node may reject the client's certificate after accepting.
 #[derive(Clone, Debug)]
-pub(crate) struct Attempts(Arc<Inner>);
+pub(crate) struct Reconnector(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
@@ -54,7 +54,7 @@ struct Failure {
     next_attempt: Instant,
 }
 
-impl Attempts {
+impl Reconnector {
     pub(crate) fn new(node: &NodeAddress, options: &ConnectionOptions, tasks: Tasks) -> Self {
         Self(Arc::new(Inner {
             dial: Dial::new(node, options),
@@ -65,7 +65,7 @@ impl Attempts {
     }
 
     /// Opens a connection. During back-off, returns the last attempt's error instead.
-    pub(crate) async fn connect(&self) -> io::Result<Begun> {
+    pub(crate) async fn connect(&self) -> io::Result<PrefacedIo> {
         loop {
             let failure = self.0.state.lock().failure.clone();
             // tonic polls an attempt only while a call waits for it, so this one may have failed long ago.
@@ -86,11 +86,11 @@ impl Attempts {
 
     /// Dials in a separate task, so that the attempt finishes even if this future is no longer polled. Returns
     /// the connection and the time at which it was established, or `None` if the attempt fails.
-    async fn attempt(&self) -> io::Result<Option<(Begun, Instant)>> {
+    async fn attempt(&self) -> io::Result<Option<(PrefacedIo, Instant)>> {
         let (sender, outcome) = oneshot::channel();
         let attempts = self.clone();
         let _attempt = AbortOnDrop(self.0.tasks.spawn(async move {
-            let outcome = attempts.0.dial.once().await;
+            let outcome = attempts.0.dial.connect().await;
             let connection = outcome.map_err(|cause| attempts.fail(cause)).ok();
             let connection = connection.map(|established| attempts.succeed(established));
             // Fails only if the node was dropped.
@@ -116,7 +116,7 @@ impl Attempts {
     }
 
     /// Allows the next attempt now.
-    pub(crate) fn hurry(&self) {
+    pub(crate) fn retry_now(&self) {
         if let Some(failure) = &mut self.0.state.lock().failure {
             failure.next_attempt = Instant::now();
         }
@@ -137,8 +137,8 @@ impl Attempts {
     }
 
     /// Aborts all connections. The next attempt prefers another of the node's IP addresses.
-    pub(crate) fn give_up(&self) {
-        self.0.dial.give_up();
+    pub(crate) fn abort(&self) {
+        self.0.dial.demote_last_address();
         let connections = std::mem::take(&mut self.0.state.lock().connections);
         for given_up in connections
             .iter()
@@ -174,7 +174,7 @@ impl Attempts {
     }
 
     /// Records a new connection.
-    fn succeed(&self, established: Established) -> Begun {
+    fn succeed(&self, established: Established) -> PrefacedIo {
         let Established {
             connection,
             address,
@@ -194,12 +194,12 @@ impl Attempts {
     }
 
     /// Returns the IP address of the most recent connection, if any.
-    pub(crate) fn reached(&self) -> Option<SocketAddr> {
-        self.0.dial.reached()
+    pub(crate) fn last_address(&self) -> Option<SocketAddr> {
+        self.0.dial.last_address()
     }
 
     /// Returns when the most recent connection was established, if any.
-    pub(crate) fn connected(&self) -> Option<Instant> {
+    pub(crate) fn connected_at(&self) -> Option<Instant> {
         self.0.state.lock().connected
     }
 }

@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use tokio::net::lookup_host;
 
 use crate::rpc::Address;
-use crate::util::{Panicked, debug_fields, guarded};
+use crate::util::{Panicked, catch_panic_async, debug_fields};
 
 type Resolve = dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> + Send + Sync;
 
@@ -38,7 +38,7 @@ impl Resolver {
     }
 
     /// Returns a resolver for connectors that ignore the address.
-    pub(crate) fn unneeded() -> Self {
+    pub(crate) fn placeholder() -> Self {
         Self(Arc::new(|_| {
             std::future::ready(Ok(vec![PLACEHOLDER])).boxed()
         }))
@@ -53,7 +53,7 @@ impl Resolver {
         let resolve = Arc::new(resolve);
         Self(Arc::new(move |name: String| {
             let resolve = Arc::clone(&resolve);
-            let resolving = guarded({
+            let resolving = catch_panic_async({
                 let name = name.clone();
                 async move { resolve(name).await }
             });

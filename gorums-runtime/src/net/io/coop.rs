@@ -19,23 +19,23 @@ const BULK_BYTES_PER_UNIT: usize = BYTES_PER_UNIT / 2;
 ///
 /// tokio itself counts only reads and writes, regardless of their size.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Turns {
+pub(crate) struct IoBudget {
     /// The number of bulk transfers in progress.
     bulk_transfers: Arc<AtomicUsize>,
 }
 
 /// A guard that marks a bulk transfer as in progress.
 #[derive(Debug)]
-pub(crate) struct LargeTransfer(Turns);
+pub(crate) struct BulkTransfer(IoBudget);
 
-impl Turns {
-    pub(crate) fn begin_large(&self) -> LargeTransfer {
+impl IoBudget {
+    pub(crate) fn start_bulk(&self) -> BulkTransfer {
         self.bulk_transfers.fetch_add(1, Ordering::Relaxed);
-        LargeTransfer(self.clone())
+        BulkTransfer(self.clone())
     }
 
     /// Charges transferred bytes to the current task's budget.
-    pub(crate) fn count_moved(&self, cx: &mut Context<'_>, bytes: usize) {
+    pub(crate) fn charge(&self, cx: &mut Context<'_>, bytes: usize) {
         let bytes_per_unit = match self.bulk_transfers.load(Ordering::Relaxed) {
             0 => BYTES_PER_UNIT,
             _ => BULK_BYTES_PER_UNIT,
@@ -56,13 +56,13 @@ impl Turns {
         written: Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
         if let Poll::Ready(Ok(bytes)) = &written {
-            self.count_moved(cx, *bytes);
+            self.charge(cx, *bytes);
         }
         written
     }
 }
 
-impl Drop for LargeTransfer {
+impl Drop for BulkTransfer {
     fn drop(&mut self) {
         self.0.bulk_transfers.fetch_sub(1, Ordering::Relaxed);
     }
@@ -70,9 +70,9 @@ impl Drop for LargeTransfer {
 
 /// Marks a request as a bulk transfer until its `extensions` are dropped. Does nothing if its connection has no I/O
 /// budget.
-pub(crate) fn begin_large(extensions: &mut Extensions) {
-    if let Some(budget) = extensions.get::<Turns>() {
-        let transfer = Arc::new(budget.begin_large());
+pub(crate) fn mark_bulk(extensions: &mut Extensions) {
+    if let Some(budget) = extensions.get::<IoBudget>() {
+        let transfer = Arc::new(budget.start_bulk());
         extensions.insert(transfer);
     }
 }
@@ -87,9 +87,9 @@ mod tests {
     use super::*;
 
     /// Charges `bytes`, and returns whether the task has budget left.
-    async fn has_budget_after(budget: &Turns, bytes: usize) -> bool {
+    async fn has_budget_after(budget: &IoBudget, bytes: usize) -> bool {
         poll_fn(|cx| {
-            budget.count_moved(cx, bytes);
+            budget.charge(cx, bytes);
             Poll::Ready(has_budget_remaining())
         })
         .await
@@ -97,7 +97,7 @@ mod tests {
 
     #[tokio::test]
     async fn transferred_bytes_exhaust_task_budget() {
-        let budget = Turns::default();
+        let budget = IoBudget::default();
         assert!(has_budget_after(&budget, BYTES_PER_UNIT - 1).await);
         assert!(has_budget_after(&budget, 100 * BYTES_PER_UNIT).await);
         assert!(!has_budget_after(&budget, 100 * BYTES_PER_UNIT).await);
@@ -107,12 +107,12 @@ mod tests {
 
     #[tokio::test]
     async fn budget_is_halved_during_bulk_transfers() {
-        let budget = Turns::default();
+        let budget = IoBudget::default();
         let bytes = 100 * BYTES_PER_UNIT;
         let requests = [(); 2].map(|()| {
             let mut request = Extensions::new();
             request.insert(budget.clone());
-            begin_large(&mut request);
+            mark_bulk(&mut request);
             request
         });
         for request in requests {
@@ -122,6 +122,6 @@ mod tests {
         }
         yield_now().await;
         assert!(has_budget_after(&budget, bytes).await);
-        begin_large(&mut Extensions::new());
+        mark_bulk(&mut Extensions::new());
     }
 }

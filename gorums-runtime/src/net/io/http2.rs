@@ -2,7 +2,7 @@
 
 /// The maximum HTTP/2 frame size that both ends announce. h2 0.4 writes each frame separately, so the default of 16 KiB
 /// costs a sixth of the throughput (1 KiB calls, 64 in flight).
-pub(crate) const MAX_FRAME: u32 = 128 * 1024;
+pub(crate) const MAX_FRAME_BYTES: u32 = 128 * 1024;
 
 /// Returns the connection window for a stream window of `stream` bytes.
 ///
@@ -21,7 +21,7 @@ const GO_AWAY: u8 = 7;
 
 /// A scanner for GOAWAY frames. h2 0.4 does not report a graceful GOAWAY to open streams.
 #[derive(Debug, Default)]
-pub(crate) struct Frames {
+pub(crate) struct GoAwayDetector {
     /// A partial frame header, of which `filled` bytes are valid.
     header: [u8; FRAME_HEADER_BYTES],
     filled: usize,
@@ -29,10 +29,10 @@ pub(crate) struct Frames {
     remaining: usize,
 }
 
-impl Frames {
+impl GoAwayDetector {
     /// Scans the next bytes of the connection. Returns `true` if they complete the header of a GOAWAY frame.
     #[inline]
-    pub(crate) fn pass(&mut self, mut bytes: &[u8]) -> bool {
+    pub(crate) fn scan(&mut self, mut bytes: &[u8]) -> bool {
         let mut found = false;
         while !bytes.is_empty() {
             let skipped = self.remaining.min(bytes.len());
@@ -64,8 +64,8 @@ mod tests {
         let go_away = b"\0\0\x08\x07\0\0\0\0\0\0\0\0\x01\0\0\0\0";
         let all = [&data[..], settings, go_away, settings].concat();
         for length in 1..=all.len() {
-            let mut detector = Frames::default();
-            let results = all.chunks(length).map(|bytes| detector.pass(bytes));
+            let mut detector = GoAwayDetector::default();
+            let results = all.chunks(length).map(|bytes| detector.scan(bytes));
             let results: Vec<_> = results.collect();
             assert_eq!(results.iter().filter(|found| **found).count(), 1);
             let at = (data.len() + settings.len() + FRAME_HEADER_BYTES - 1) / length;

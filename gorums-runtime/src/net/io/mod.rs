@@ -3,8 +3,8 @@
 mod coop;
 mod http2;
 
-pub(crate) use coop::{LargeTransfer, Turns, begin_large};
-pub(crate) use http2::{Frames, MAX_FRAME, unread};
+pub(crate) use coop::{BulkTransfer, IoBudget, mark_bulk};
+pub(crate) use http2::{GoAwayDetector, MAX_FRAME_BYTES, unread};
 
 use std::io;
 use std::pin::Pin;

@@ -21,7 +21,7 @@ use crate::net::io::{Connection, Wrapper};
 pub(crate) type OnFailure = fn(&str, Option<SocketAddr>);
 
 /// A server connection that performs its TLS handshake on the first read or write.
-pub(crate) struct Accepted<C, T> {
+pub(crate) struct ServerTlsIo<C, T> {
     state: State<C>,
     peer: TlsPeer<T>,
     on_failure: OnFailure,
@@ -56,7 +56,7 @@ pub(crate) struct PeerCertificates(pub(crate) Arc<[PeerCertificate]>);
 
 impl<T: Clone + Send + Sync + 'static> TlsPeer<T> {
     /// Adds tonic's connection info and the client's certificates to a request's extensions.
-    pub(crate) fn reveal(&self, extensions: &mut Extensions) {
+    pub(crate) fn add_to(&self, extensions: &mut Extensions) {
         extensions.insert(self.0.connection.clone());
         if let Some(Handshake { info, certificates }) = self.0.handshake.get() {
             extensions.insert(info.clone());
@@ -65,7 +65,7 @@ impl<T: Clone + Send + Sync + 'static> TlsPeer<T> {
     }
 }
 
-impl<C, T> Accepted<C, T>
+impl<C, T> ServerTlsIo<C, T>
 where
     C: Connection + Connected<ConnectInfo = T>,
     T: Clone + Send + Sync + 'static,
@@ -137,7 +137,7 @@ where
     }
 }
 
-impl<C, T> Wrapper for Accepted<C, T>
+impl<C, T> Wrapper for ServerTlsIo<C, T>
 where
     C: Connection + Connected<ConnectInfo = T>,
     T: Clone + Send + Sync + 'static,

@@ -16,31 +16,31 @@ use super::certificate::PeerCertificate;
 use super::credentials::{Client, RotatingCredentials};
 use super::diagnostics;
 use super::error::TlsError;
-use super::verify::{Claimed, Proof};
+use super::verify::{ClaimedMember, IdentityRule};
 use crate::net::io::{BoxedConnection, Connection, Wrapped, Wrapper};
 use crate::rpc::{NodeAddress, ProvedIdentity};
 
 /// A client's TLS credentials and verification policy.
 #[derive(Clone, Debug)]
-pub(crate) struct Dialled {
+pub(crate) struct ClientTls {
     pub(crate) credentials: RotatingCredentials,
-    pub(crate) proves: Proves,
+    pub(crate) verify: Verify,
 }
 
 /// The identity that a node's certificate must prove.
 #[derive(Clone, Debug)]
-pub(crate) enum Proves {
+pub(crate) enum Verify {
     /// The host in the node's address.
     Host,
     /// The node's id in a system.
-    Member(Proof),
+    Member(IdentityRule),
 }
 
-impl Dialled {
+impl ClientTls {
     /// Performs the handshake with `node`, and returns the encrypted connection and the proved identity.
     ///
     /// Fails with a [`TlsError`] if the handshake fails or the certificate proves the wrong identity.
-    pub(crate) async fn shake_hands(
+    pub(crate) async fn handshake(
         &self,
         connection: BoxedConnection,
         node: &NodeAddress,
@@ -62,13 +62,13 @@ impl Dialled {
         };
         let certificate = connection.certificate();
         let mut proved_id = None;
-        if let Proves::Member(proof) = &self.proves {
+        if let Verify::Member(proof) = &self.verify {
             let wrong_node = |why| failed(TlsError::WrongNode { why });
             let certificate = certificate
                 .as_ref()
                 .map_err(|error| wrong_node(error.to_string()))?;
             proof
-                .check(certificate, Claimed { id, host })
+                .check(certificate, ClaimedMember { id, host })
                 .map_err(wrong_node)?;
             proved_id = proof.proves(certificate, id).then_some(id);
         }
@@ -86,14 +86,14 @@ impl Dialled {
         address: SocketAddr,
     ) -> io::Result<(&'a Arc<ClientConfig>, ServerName<'static>)> {
         let named = ServerName::try_from(host.to_owned());
-        match (&self.proves, &client.server_name) {
+        match (&self.verify, &client.server_name) {
             // The name is used only for SNI, not for verification.
-            (Proves::Member(_), _) => {
+            (Verify::Member(_), _) => {
                 let name = named.unwrap_or_else(|_| ServerName::IpAddress(address.ip().into()));
                 Ok((&client.to_members, name))
             }
-            (Proves::Host, Some(name)) => Ok((&client.to_hosts, name.clone())),
-            (Proves::Host, None) => match named {
+            (Verify::Host, Some(name)) => Ok((&client.to_hosts, name.clone())),
+            (Verify::Host, None) => match named {
                 Ok(name) => Ok((&client.to_hosts, name)),
                 Err(_) => Err(failed(TlsError::Handshake {
                     why: format!(

@@ -6,7 +6,7 @@ use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
 
 use super::date;
 use super::error::TlsError;
-use crate::util::cut;
+use crate::util::truncate;
 
 /// The length to which peer-controlled text is truncated.
 const MAX_TEXT_BYTES: usize = 256;
@@ -25,7 +25,7 @@ pub(super) fn client_error(error: &io::Error, has_certificate: bool) -> Option<T
         Error::InvalidCertificate(problem) => certificate_error(problem),
         Error::AlertReceived(alert) => alert_error(*alert, has_certificate),
         other => TlsError::Handshake {
-            why: cut(other.to_string(), MAX_TEXT_BYTES),
+            why: truncate(other.to_string(), MAX_TEXT_BYTES),
         },
     })
 }
@@ -49,7 +49,7 @@ pub(super) fn server_error(error: &io::Error) -> String {
             )
         }
         Some(Error::AlertReceived(alert)) => format!("the client says: {}", describe_alert(*alert)),
-        _ => cut(error.to_string(), MAX_TEXT_BYTES),
+        _ => truncate(error.to_string(), MAX_TEXT_BYTES),
     }
 }
 
@@ -90,7 +90,7 @@ fn certificate_error(problem: &CertificateError) -> TlsError {
             TlsError::WrongName {
                 expected: expected.to_str().into_owned(),
                 names: names
-                    .map(|name| cut(bare_name(name), MAX_TEXT_BYTES))
+                    .map(|name| truncate(bare_name(name), MAX_TEXT_BYTES))
                     .collect(),
             }
         }
@@ -130,7 +130,7 @@ fn describe_problem(problem: &CertificateError) -> String {
         CertificateError::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
             "is a CA certificate (CA:TRUE), which can only sign other certificates: issue one with CA:FALSE".to_owned()
         }
-        other => format!("is not valid: {}", cut(other.to_string(), MAX_TEXT_BYTES)),
+        other => format!("is not valid: {}", truncate(other.to_string(), MAX_TEXT_BYTES)),
     }
 }
 

@@ -27,17 +27,17 @@ mod verify;
 mod x509;
 
 #[cfg(feature = "_tls-any")]
-pub(crate) use acceptor::{Accepted, PeerCertificates};
+pub(crate) use acceptor::{PeerCertificates, ServerTlsIo};
 #[cfg(feature = "_tls-any")]
 pub use builder::CredentialsBuilder;
 #[cfg(feature = "_tls-any")]
 pub use certificate::PeerCertificate;
 #[cfg(feature = "_tls-any")]
-pub(crate) use connector::{Dialled, Proves};
+pub(crate) use connector::{ClientTls, Verify};
 #[cfg(feature = "_tls-any")]
 pub use credentials::{Credentials, RotatingCredentials};
 #[cfg(feature = "_tls-any")]
 pub use credentials_error::CredentialsError;
 pub use error::TlsError;
 #[cfg(feature = "_tls-any")]
-pub(crate) use verify::{Claimed, Proof};
+pub(crate) use verify::{ClaimedMember, IdentityRule};

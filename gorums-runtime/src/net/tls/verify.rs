@@ -12,7 +12,7 @@ use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
 use super::certificate::PeerCertificate;
 use crate::rpc::NodeId;
-use crate::util::{cut, guard};
+use crate::util::{catch_panic, truncate};
 
 /// A verifier that checks the certificate chain but not the host name. The caller checks the identity, because a member
 /// may prove its node id instead.
@@ -76,7 +76,7 @@ const MAX_NAMES_BYTES: usize = 256;
 
 /// The rule that maps a certificate to a member.
 #[derive(Clone, Default)]
-pub(crate) enum Proof {
+pub(crate) enum IdentityRule {
     /// Use the `gorums://node/<id>` URI, or the host names if there is no such URI.
     #[default]
     Names,
@@ -86,13 +86,13 @@ pub(crate) enum Proof {
 
 /// The member that a peer claims to be.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Claimed<'a> {
+pub(crate) struct ClaimedMember<'a> {
     pub(crate) id: NodeId,
     /// The host in the member's address.
     pub(crate) host: &'a str,
 }
 
-impl Proof {
+impl IdentityRule {
     /// Returns whether `certificate` proves `id` without relying on a host name.
     pub(crate) fn proves(&self, certificate: &PeerCertificate, id: NodeId) -> bool {
         self.proved(certificate) == Some(id)
@@ -102,7 +102,7 @@ impl Proof {
         match self {
             Self::Names => certificate.node_id(),
             // A panicking rule rejects the certificate.
-            Self::Rule(rule) => guard(|| rule(certificate)).unwrap_or_default(),
+            Self::Rule(rule) => catch_panic(|| rule(certificate)).unwrap_or_default(),
         }
     }
 
@@ -110,7 +110,7 @@ impl Proof {
     pub(crate) fn check(
         &self,
         certificate: &PeerCertificate,
-        member: Claimed<'_>,
+        member: ClaimedMember<'_>,
     ) -> Result<(), String> {
         let (claimed, proved) = (member.id, self.proved(certificate));
         let is_by_host = matches!(self, Self::Names) && !certificate.has_node_uri();
@@ -121,12 +121,12 @@ impl Proof {
             Some(proved) => format!("proves node {proved}, not node {claimed}"),
             None => format!("does not prove node {claimed}"),
         };
-        let names = cut(certificate.to_string(), MAX_NAMES_BYTES);
+        let names = truncate(certificate.to_string(), MAX_NAMES_BYTES);
         Err(format!("the certificate {problem} (its names: {names})"))
     }
 }
 
-impl fmt::Debug for Proof {
+impl fmt::Debug for IdentityRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Names => "Names",

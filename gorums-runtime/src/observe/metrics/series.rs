@@ -14,7 +14,7 @@ use super::descriptors::{
 use super::histogram::Histogram;
 use super::snapshot::{Labels, Samples};
 use super::thread_number::{self, THREAD_SHARDS};
-use crate::rpc::{NodeAddress, code_name, is_error_of_server, is_failure};
+use crate::rpc::{NodeAddress, code_name, is_failure, is_server_error};
 use crate::util::Mutex;
 
 /// An upper bound on the number of distinct call outcomes.
@@ -207,7 +207,7 @@ impl ServerMethodMetrics {
                     (METHOD, method.to_owned()),
                     (CODE, name.to_owned()),
                 ];
-                if is_error_of_server(code) {
+                if is_server_error(code) {
                     labels.push((ERROR, name.to_owned()));
                 }
                 samples.histogram(&SERVER_CALLS, labels, durations.read());

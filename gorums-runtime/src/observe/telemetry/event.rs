@@ -12,7 +12,7 @@ use super::TARGET;
 use crate::rpc::{MethodDescriptor, NodeAddress, NodeId};
 
 /// Returns whether reply events are enabled.
-pub(crate) fn shows_replies() -> bool {
+pub(crate) fn reply_events_enabled() -> bool {
     tracing::enabled!(target: TARGET, Level::TRACE)
 }
 
@@ -22,7 +22,7 @@ pub(crate) fn replied(
     node: impl FnOnce() -> Arc<NodeAddress>,
     duration: impl FnOnce() -> Duration,
 ) {
-    if !shows_replies() {
+    if !reply_events_enabled() {
         return;
     }
     let node = node();
@@ -55,7 +55,7 @@ pub(crate) fn failed(node: &NodeAddress, duration: Duration, status: &Status) {
 }
 
 /// Warns that a handler of `method` blocks `waiting` later requests on its node stream.
-pub(crate) fn kept_turn(
+pub(crate) fn handler_blocks_stream(
     method: &MethodDescriptor,
     peer: Option<NodeId>,
     address: Option<SocketAddr>,

@@ -91,8 +91,8 @@ mod span;
 pub(crate) use event::claim_refused;
 pub(crate) use event::{
     Throttle, accept_failed, blocked, claimed_again, connection_limit_reached, failed,
-    handler_panicked, handshake_failed, kept_turn, micros, peer_connected, peer_lost, replied,
-    same_server, shows_replies, shutdown_incomplete, unresolved,
+    handler_blocks_stream, handler_panicked, handshake_failed, micros, peer_connected, peer_lost,
+    replied, reply_events_enabled, same_server, shutdown_incomplete, unresolved,
 };
 pub(crate) use span::{CallSpan, handler_failed, handler_span};
 

@@ -9,8 +9,8 @@ use tracing::span::EnteredSpan;
 
 use super::TARGET;
 use crate::rpc::{
-    CallOutcome, ConfigurationId, MethodDescriptor, NodeAddress, NodeId, code_name,
-    is_error_of_server, is_failure,
+    CallOutcome, ConfigurationId, MethodDescriptor, NodeAddress, NodeId, code_name, is_failure,
+    is_server_error,
 };
 
 /// The span of one call. If it is dropped before the call ends, the call counts as cancelled.
@@ -102,7 +102,7 @@ pub(crate) fn handler_span(method: &MethodDescriptor, peer: Option<NodeId>) -> S
 pub(crate) fn handler_failed(status: &Status) {
     let (span, name) = (Span::current(), code_name(status.code()));
     span.record("rpc.response.status_code", name);
-    if is_error_of_server(status.code()) {
+    if is_server_error(status.code()) {
         fail(&span, name);
     }
 }

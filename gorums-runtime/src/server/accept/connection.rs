@@ -14,12 +14,12 @@ use tonic::body::Body;
 use tonic::transport::server::Connected;
 
 use super::{AcceptedConnection, Origin};
-use crate::net::io::{BoxedConnection, Connection, Frames, Turns};
+use crate::net::io::{BoxedConnection, Connection, GoAwayDetector, IoBudget};
 use crate::observe::telemetry;
-use crate::rpc::{Alarm, Deadline};
+use crate::rpc::{Deadline, DeadlineTimer};
 use crate::server::limits::RejectDelay;
 use crate::server::peer::{DrainExpired, address};
-use crate::util::Seldom;
+use crate::util::PollOnWake;
 use crate::wire::PATH;
 
 /// Length of the HTTP/2 client preface. Once it has arrived, pings detect a client that goes silent.
@@ -35,20 +35,20 @@ pub(crate) struct ServerConnection {
     info: ConnectionInfo,
     policy: ClosePolicy,
     /// Completes when the server closes all connections.
-    closed: Seldom<Cancelled>,
+    closed: PollOnWake<Cancelled>,
     /// The handshake timer and the shutdown signal; either closes the connection. `None` once the TLS and HTTP/2
     /// handshakes are complete.
-    handshake: Option<(Alarm, Cancelled)>,
+    handshake: Option<(DeadlineTimer, Cancelled)>,
     /// Bytes of the HTTP/2 preface read so far.
     read: usize,
     /// Scans the output for a GOAWAY, which hyper 1 does not report to open streams. `None` once one was sent.
-    written: Option<Frames>,
+    written: Option<GoAwayDetector>,
     /// Expires when the grace period after the GOAWAY ends.
-    drain_timer: Option<Alarm>,
+    drain_timer: Option<DeadlineTimer>,
     /// Expires when a write has been blocked for the stall timeout. `None` while no write is blocked.
-    stalled: Option<Alarm>,
+    stalled: Option<DeadlineTimer>,
     /// Bounds the lingering close. `None` until the write half is shut down.
-    linger: Option<Alarm>,
+    linger: Option<DeadlineTimer>,
     /// Counts against the server's connection limit. `None` for in-process connections.
     _permit: Option<OwnedSemaphorePermit>,
 }
@@ -82,14 +82,14 @@ impl ServerConnection {
             connection: accepted.connection,
             info: ConnectionInfo {
                 origin: accepted.origin,
-                io_budget: Turns::default(),
+                io_budget: IoBudget::default(),
                 drain_expired: DrainExpired::default(),
                 refused: RejectDelay::default(),
             },
-            closed: Seldom::new(cancelled(&policy.close)),
+            closed: PollOnWake::new(cancelled(&policy.close)),
             handshake: Some((after(policy.handshake_timeout), stopping)),
             read: 0,
-            written: Some(Frames::default()),
+            written: Some(GoAwayDetector::default()),
             drain_timer: None,
             stalled: None,
             linger: None,
@@ -182,15 +182,15 @@ impl ServerConnection {
     /// Starts the grace period if `bytes` contain a GOAWAY.
     fn on_written(&mut self, bytes: &[u8]) {
         let written = &mut self.written;
-        if written.as_mut().is_some_and(|frames| frames.pass(bytes)) {
+        if written.as_mut().is_some_and(|frames| frames.scan(bytes)) {
             *written = None;
             self.drain_timer = Some(after(self.policy.grace));
         }
     }
 }
 
-fn after(time: Duration) -> Alarm {
-    Deadline::after(Some(time)).alarm()
+fn after(time: Duration) -> DeadlineTimer {
+    Deadline::after(Some(time)).timer()
 }
 
 impl Connected for ServerConnection {
@@ -205,7 +205,7 @@ impl Connected for ServerConnection {
 #[derive(Clone)]
 pub(crate) struct ConnectionInfo {
     origin: Origin,
-    io_budget: Turns,
+    io_budget: IoBudget,
     drain_expired: DrainExpired,
     refused: RejectDelay,
 }
@@ -237,7 +237,7 @@ impl AsyncRead for ServerConnection {
         let before = buffer.filled().len();
         let outcome = self.connection.as_mut().poll_read(cx, buffer);
         let read = &buffer.filled()[before..];
-        self.info.io_budget.count_moved(cx, read.len());
+        self.info.io_budget.charge(cx, read.len());
         self.on_read(read);
         outcome
     }

@@ -21,7 +21,7 @@ use tonic::transport::server::Connected;
 use crate::net::io::Wrapped;
 use crate::net::io::{BoxedConnection, Connection};
 #[cfg(feature = "_tls-any")]
-use crate::net::tls::{Accepted, RotatingCredentials};
+use crate::net::tls::{RotatingCredentials, ServerTlsIo};
 use crate::observe::telemetry::{self, Throttle};
 
 /// Back-off after the first accept error. It doubles with each further error.
@@ -77,9 +77,9 @@ impl AcceptedConnection {
         connection: impl Connection + Connected,
         credentials: &RotatingCredentials,
     ) -> Self {
-        let accepted = Accepted::new(connection, credentials, telemetry::handshake_failed);
+        let accepted = ServerTlsIo::new(connection, credentials, telemetry::handshake_failed);
         let peer = accepted.peer().clone();
-        Self::new(Wrapped(accepted), move |extensions| peer.reveal(extensions))
+        Self::new(Wrapped(accepted), move |extensions| peer.add_to(extensions))
     }
 }
 

@@ -18,7 +18,7 @@ use tonic::server::Grpc;
 use tonic::{Request, Response, Status};
 use tower::service_fn;
 
-use crate::net::io::begin_large;
+use crate::net::io::mark_bulk;
 use crate::observe::metrics::HandlerMeter;
 use crate::rpc::status::sendable;
 use crate::rpc::{AnyCodec, AnyMessage, MethodDescriptor};
@@ -93,7 +93,7 @@ impl PlainHandler {
         let mut grpc = Grpc::new(AnyCodec)
             .apply_compression_config(options.accept_compressed, options.send_compressed)
             // The size of a reply is checked separately, before it is encoded.
-            .apply_max_message_size_config(Some(shared.max_message_size.most()), None);
+            .apply_max_message_size_config(Some(shared.max_message_size.max_bytes()), None);
         match self.clone() {
             Self::Unary(handle) => {
                 let service = service_fn(move |request| {
@@ -179,7 +179,7 @@ impl PlainCall {
 
     /// Takes the body of a client-streaming `request`.
     fn take_requests(&self, request: &mut http::Request<Body>) -> RequestStream {
-        begin_large(request.extensions_mut());
+        mark_bulk(request.extensions_mut());
         let ServerShared { quotas, limits, .. } = &*self.shared;
         let quota = quotas.quota(address(request.extensions()), limits);
         let ahead = ReadAhead::new(*limits, quota);

@@ -21,7 +21,7 @@ use tracing::Span;
 #[cfg(feature = "metrics")]
 use super::timing::Timed;
 use crate::client::configuration::{Configuration, Membership};
-use crate::client::nested::{KeptTurn, Served, Serving};
+use crate::client::nested::{BlockingCall, ParentCall, Scoped};
 use crate::client::node::Node;
 use crate::client::options::GROUP;
 #[cfg(feature = "_tls-any")]
@@ -32,13 +32,13 @@ use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor, NodeId};
 use crate::server::peer::{CallbackNode, NonMember, Peer};
 use crate::server::request::RequestStream;
 use crate::util::{debug_fields, metadata_keys};
-use crate::wire::{Entries, replace_entries};
+use crate::wire::{RawMetadata, replace_entries};
 
 /// A running handler.
 #[cfg(feature = "metrics")]
 type Handler<F> = Timed<F>;
 #[cfg(not(feature = "metrics"))]
-type Handler<F> = Serving<F>;
+type Handler<F> = Scoped<F>;
 
 /// Information about the call being handled: the caller's identity, metadata, deadline and cancellation state.
 ///
@@ -81,7 +81,7 @@ struct ContextState {
     method: &'static MethodDescriptor,
     peer: Arc<Peer>,
     /// The per-call metadata of a node stream request.
-    entries: Entries,
+    entries: RawMetadata,
     /// The stream's headers merged with the per-call metadata, computed on first use.
     metadata: OnceLock<MetadataMap>,
     deadline: Deadline,
@@ -119,7 +119,7 @@ impl Context {
     pub(crate) fn on_stream(
         method: &'static MethodDescriptor,
         peer: &Arc<Peer>,
-        entries: Entries,
+        entries: RawMetadata,
         deadline: Deadline,
         recycled: Option<Self>,
         meter: &HandlerMeter,
@@ -160,7 +160,7 @@ impl Context {
     #[inline]
     pub(crate) fn recycle(mut self) -> Option<Self> {
         let inner = Arc::get_mut(&mut self.state)?;
-        inner.entries = Entries::default();
+        inner.entries = RawMetadata::default();
         inner.metadata.take();
         inner.abandoned = CancelFlag::default();
         inner.slot = Some(DispatchSlot::default());
@@ -174,7 +174,7 @@ impl Context {
     pub fn release(&self) {
         if let Some(slot) = &self.state.slot {
             slot.end();
-            KeptTurn::release();
+            BlockingCall::release();
         }
     }
 
@@ -351,7 +351,7 @@ impl Context {
         tokio::select! {
             biased;
             () = self.state.abandoned.wait() => {}
-            () = self.state.deadline.alarm() => {}
+            () = self.state.deadline.timer() => {}
         }
     }
 
@@ -361,7 +361,7 @@ impl Context {
     /// A nested call inherits the deadline and cancellation of the call being handled, unless it is
     /// [independent](crate::CallOptions::independent). Metadata is not forwarded.
     pub fn scope<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
-        Serving::new(Arc::clone(&self.state) as _, Span::current(), future)
+        Scoped::new(Arc::clone(&self.state) as _, Span::current(), future)
     }
 
     /// Sets the remote parent of the handler's span.
@@ -379,7 +379,7 @@ impl Context {
             // Fails only if no OpenTelemetry layer records this span.
             let _ = span.set_parent(parent);
         }
-        let serving = Serving::new(self.state, span, handler);
+        let serving = Scoped::new(self.state, span, handler);
         #[cfg(feature = "metrics")]
         return Timed::new(serving);
         #[cfg(not(feature = "metrics"))]
@@ -405,7 +405,7 @@ impl ContextState {
         Self {
             method,
             peer,
-            entries: Entries::default(),
+            entries: RawMetadata::default(),
             metadata: OnceLock::new(),
             deadline,
             abandoned: CancelFlag::default(),
@@ -416,7 +416,7 @@ impl ContextState {
     }
 }
 
-impl Served for ContextState {
+impl ParentCall for ContextState {
     fn deadline(&self) -> Deadline {
         self.deadline
     }

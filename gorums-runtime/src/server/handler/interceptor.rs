@@ -13,7 +13,7 @@ use tonic::metadata::MetadataMap;
 use super::context::Context;
 use crate::rpc::{AnyMessage, Method, MethodDescriptor};
 use crate::server::request::panicked_before_handler;
-use crate::util::{debug_fields, guarded};
+use crate::util::{catch_panic_async, debug_fields};
 
 /// Middleware that wraps each call on a server. It can act before the handler, after it, or instead of it.
 ///
@@ -167,7 +167,7 @@ impl Interceptors {
         };
         let call = ServerCall::unknown(context, name.clone(), rejection.clone());
         let handler = |call: ServerCall| async { call.into_parts().and(Err(rejection)) }.boxed();
-        match guarded(interceptors.run(call, Box::new(handler))).await {
+        match catch_panic_async(interceptors.run(call, Box::new(handler))).await {
             Ok(Err(status)) => status,
             Ok(Ok(_)) => Status::internal(format!(
                 "an interceptor replied to {name:?}, which is not a method of this server"

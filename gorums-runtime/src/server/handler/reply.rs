@@ -18,8 +18,8 @@ use super::time_limit::HandlerTimeout;
 use crate::rpc::status::{sendable, shortened};
 use crate::rpc::{AnyMessage, MessageSize, MethodDescriptor};
 use crate::server::limits::{QuotaGuard, Reservation};
-use crate::util::{Mutex, debug_fields, guard};
-use crate::wire::{Account, END, Frame, Head, MethodName, Queue, RpcStatus};
+use crate::util::{Mutex, catch_panic, debug_fields};
+use crate::wire::{ByteBudget, END, GrpcFrame, MessageHeader, MethodName, Queue, RpcStatus};
 
 /// The sender for the replies of a method that `returns (stream ...)`.
 ///
@@ -43,7 +43,7 @@ enum SinkTarget<T> {
 /// The sender for the replies of a plain gRPC call.
 pub(crate) struct ResponseSink {
     replies: mpsc::Sender<BufferedReply>,
-    unread: Arc<Account>,
+    unread: Arc<ByteBudget>,
     max: MessageSize,
 }
 
@@ -104,8 +104,8 @@ impl<T: Message> ReplySink<T> {
                     return Err(cancelled());
                 }
                 // This may run in a spawned task, so a panic while encoding must be reported to the call explicitly.
-                let mut frame = Frame::default();
-                guard(|| encoder.reply(&reply, &mut frame))
+                let mut frame = GrpcFrame::default();
+                catch_panic(|| encoder.reply(&reply, &mut frame))
                     .unwrap_or_else(|it| Err(panicked(encoder.method, &it)))
                     .inspect_err(|status| {
                         let mut done = done.lock();
@@ -114,7 +114,7 @@ impl<T: Message> ReplySink<T> {
                     })?;
                 tokio::select! {
                     biased;
-                    () = queue.push_with_patience(frame) => Ok(()),
+                    () = queue.push_with_backpressure(frame) => Ok(()),
                     () = context.cancelled() => Err(cancelled()),
                 }
             }
@@ -128,7 +128,7 @@ impl ResponseSink {
     async fn send(&self, reply: AnyMessage) -> Result<(), Status> {
         tokio::select! {
             biased;
-            () = self.unread.until_room() => {}
+            () = self.unread.wait_for_capacity() => {}
             () = self.replies.closed() => return Err(cancelled()),
         }
         let permit = self.replies.reserve().await.map_err(|_| cancelled())?;
@@ -228,27 +228,27 @@ pub(crate) struct ReplyEncoder {
 impl ReplyEncoder {
     /// Encodes `reply` into `frame` and checks its size.
     #[inline]
-    pub(crate) fn reply(self, reply: &impl Message, frame: &mut Frame) -> Result<(), Status> {
+    pub(crate) fn reply(self, reply: &impl Message, frame: &mut GrpcFrame) -> Result<(), Status> {
         self.head().write(reply, frame)?;
-        if frame.as_slice().len() > self.max_message_size.most() {
+        if frame.as_slice().len() > self.max_message_size.max_bytes() {
             self.max_message_size.check("reply", reply.encoded_len())?;
         }
         Ok(())
     }
 
     /// Encodes an error reply. Returns `None` if it is too large to send.
-    pub(crate) fn failure(self, status: &Status) -> Option<Frame> {
+    pub(crate) fn failure(self, status: &Status) -> Option<GrpcFrame> {
         let shorter = shortened(status);
         let status = shorter.as_ref().unwrap_or(status);
-        let head = Head {
-            status: Some(&RpcStatus::of(status)),
+        let head = MessageHeader {
+            status: Some(&RpcStatus::from_status(status)),
             metadata: self.extended.then(|| status.metadata()),
             ..self.last()
         };
-        let frame = head.alone().or_else(|_| {
+        let frame = head.encode_empty().or_else(|_| {
             // The status metadata cannot be encoded. Send the code and message without it.
             let metadata = None;
-            Head { metadata, ..head }.alone()
+            MessageHeader { metadata, ..head }.encode_empty()
         });
         frame.ok()
     }
@@ -261,24 +261,26 @@ impl ReplyEncoder {
     }
 
     /// Encodes the end-of-stream marker. Returns `None` if the client does not support it.
-    pub(crate) fn end(self) -> Option<Frame> {
-        self.extended.then(|| self.last().alone().ok()).flatten()
+    pub(crate) fn end(self) -> Option<GrpcFrame> {
+        self.extended
+            .then(|| self.last().encode_empty().ok())
+            .flatten()
     }
 
     /// Returns the header of the call's final message.
-    fn last(self) -> Head<'static> {
+    fn last(self) -> MessageHeader<'static> {
         let ends = self.extended && self.method.streams_replies();
-        Head {
+        MessageHeader {
             entry: ends.then_some((END, "")),
             ..self.head()
         }
     }
 
-    fn head(self) -> Head<'static> {
-        Head {
+    fn head(self) -> MessageHeader<'static> {
+        MessageHeader {
             number: self.number,
-            method: Some(MethodName::Of(self.method)),
-            ..Head::default()
+            method: Some(MethodName::Descriptor(self.method)),
+            ..MessageHeader::default()
         }
     }
 }
@@ -288,18 +290,18 @@ pub(crate) fn failure(
     number: u64,
     method: MethodName<'_>,
     status: &Status,
-) -> Result<Frame, Status> {
-    let head = Head {
+) -> Result<GrpcFrame, Status> {
+    let head = MessageHeader {
         number,
         method: Some(method),
-        status: Some(&RpcStatus::of(status)),
-        ..Head::default()
+        status: Some(&RpcStatus::from_status(status)),
+        ..MessageHeader::default()
     };
-    head.alone()
+    head.encode_empty()
 }
 
 /// Enqueues a reply without waiting. Fails if the client's reply budget is exhausted.
-pub(crate) fn reply(queue: &Queue, frame: &Frame) -> Result<(), Status> {
+pub(crate) fn reply(queue: &Queue, frame: &GrpcFrame) -> Result<(), Status> {
     if queue.push_reply(frame) {
         Ok(())
     } else {

@@ -15,7 +15,7 @@ use super::slow_poll::timed_poll;
 use super::time_limit::HandlerTimeout;
 use crate::observe::telemetry;
 use crate::rpc::{AnyMessage, MethodDescriptor};
-use crate::util::{self, Panicked, guard};
+use crate::util::{self, Panicked, catch_panic};
 
 /// A handler future with an optional timeout, which is spawned if it is dropped unfinished.
 ///
@@ -52,7 +52,7 @@ pub(crate) async fn guarded<T>(
     handler: impl Future<Output = Result<T, Status>>,
 ) -> Result<T, Status> {
     // Unwind safety is left to the replica's own locks.
-    let outcome = util::guarded(handler).await;
+    let outcome = util::catch_panic_async(handler).await;
     outcome.unwrap_or_else(|it| Err(panicked(method, &it)))
 }
 
@@ -73,7 +73,7 @@ impl Future for RunToCompletion {
             panic!("a handler was polled after it ended");
         };
         // Unwind safety is left to the replica's own locks.
-        let polled = guard(|| timed_poll(method, || handler.poll_unpin(cx)));
+        let polled = catch_panic(|| timed_poll(method, || handler.poll_unpin(cx)));
         let polled = polled.unwrap_or_else(|it| Poll::Ready(Err(panicked(method, &it))));
         if polled.is_ready() {
             self.handler = None;

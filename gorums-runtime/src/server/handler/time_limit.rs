@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use tonic::Status;
 
-use crate::rpc::{Alarm, Deadline};
+use crate::rpc::{Deadline, DeadlineTimer};
 
 /// A timeout that fails a call, but lets its handler run to completion.
 #[derive(Debug)]
 pub(crate) struct HandlerTimeout {
     time: Duration,
     /// `None` once the timeout has expired.
-    alarm: Option<Alarm>,
+    alarm: Option<DeadlineTimer>,
 }
 
 impl HandlerTimeout {
@@ -21,7 +21,7 @@ impl HandlerTimeout {
     pub(crate) fn new(time: Duration) -> Self {
         Self {
             time,
-            alarm: Some(Deadline::after(Some(time)).alarm()),
+            alarm: Some(Deadline::after(Some(time)).timer()),
         }
     }
 

@@ -7,14 +7,14 @@ use pin_project_lite::pin_project;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use crate::client::nested::Serving;
+use crate::client::nested::Scoped;
 use crate::observe::metrics::Began;
 
 pin_project! {
     /// A handler future that records its duration and status code, if metrics are enabled.
     pub(crate) struct Timed<F> {
         #[pin]
-        handler: Serving<F>,
+        handler: Scoped<F>,
         state: State,
     }
 
@@ -48,7 +48,7 @@ fn code<T>(outcome: &Result<T, Status>) -> Code {
 
 impl<F> Timed<F> {
     #[inline]
-    pub(super) fn new(handler: Serving<F>) -> Self {
+    pub(super) fn new(handler: Scoped<F>) -> Self {
         let began = handler.timer().and_then(|timer| timer.began());
         Self {
             handler,

@@ -11,7 +11,7 @@ pub(crate) use stall::{ChunkedBody, MAX_UNCHUNKED_BYTES, PolledFrame, ResponseSo
 use std::time::Duration;
 
 use crate::util::timer_or;
-use crate::wire::{MOST_ENTRIES, MOST_ENTRY_BYTES};
+use crate::wire::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES};
 
 /// Limits on the server resources that a client's node streams can use.
 ///
@@ -58,11 +58,11 @@ pub struct StreamLimits {
 
 impl StreamLimits {
     /// The maximum number of metadata entries in a request. A request with more fails with `ResourceExhausted`.
-    pub const METADATA_ENTRIES: usize = MOST_ENTRIES;
+    pub const METADATA_ENTRIES: usize = MAX_METADATA_ENTRIES;
 
     /// The maximum encoded size of a request's metadata. Encoding adds a few bytes to each key and value. A request
     /// with more fails with `ResourceExhausted`.
-    pub const METADATA_BYTES: usize = MOST_ENTRY_BYTES;
+    pub const METADATA_BYTES: usize = MAX_METADATA_BYTES;
 
     /// Returns the defaults: 1024 handlers; a backlog of 16,384 requests and 64 MiB; 16,384 unread replies and 64 MiB;
     /// 64 streams per client; 256 streams, and 256 MiB each of waiting requests and unread replies, per address; and a

@@ -8,7 +8,7 @@ use tonic::Status;
 
 use super::StreamLimits;
 use crate::util::Mutex;
-use crate::wire::Account;
+use crate::wire::ByteBudget;
 
 /// Max running handlers of cancelled plain gRPC calls per address. HTTP/2's stream limit no longer covers them.
 const MAX_CANCELLED_HANDLERS: usize = 16_384;
@@ -24,8 +24,8 @@ struct AddressEntry {
     cancelled_handlers: usize,
     /// The number of live [`QuotaGuard`]s. The entry is removed when it reaches zero.
     guards: usize,
-    unread: Arc<Account>,
-    backlog: Arc<Account>,
+    unread: Arc<ByteBudget>,
+    backlog: Arc<ByteBudget>,
 }
 
 /// A guard that keeps an address's entry alive for the duration of a stream or call.
@@ -35,9 +35,9 @@ pub(crate) struct QuotaGuard {
     peer: Option<IpAddr>,
     usage: Usage,
     /// The address's budget for unread replies.
-    pub(crate) unread: Arc<Account>,
+    pub(crate) unread: Arc<ByteBudget>,
     /// The address's budget for queued requests.
-    pub(crate) backlog: Arc<Account>,
+    pub(crate) backlog: Arc<ByteBudget>,
 }
 
 /// The resource that a [`QuotaGuard`] counts.
@@ -51,7 +51,7 @@ enum Usage {
 /// Bytes charged to a budget until this value is dropped.
 #[derive(Debug)]
 pub(crate) struct Reservation {
-    account: Arc<Account>,
+    account: Arc<ByteBudget>,
     bytes: usize,
 }
 
@@ -90,11 +90,11 @@ impl AddressQuotas {
             streams: Vec::new(),
             cancelled_handlers: 0,
             guards: 0,
-            unread: Arc::new(Account::new(
+            unread: Arc::new(ByteBudget::new(
                 limits.peer_reply_bytes,
                 limits.streams_per_address,
             )),
-            backlog: Arc::new(Account::new(limits.peer_backlog_bytes, 1)),
+            backlog: Arc::new(ByteBudget::new(limits.peer_backlog_bytes, 1)),
         };
         let peer = address.map(|address| address.ip());
         let (mut quotas, mut own);
@@ -175,7 +175,7 @@ impl AddressEntry {
 }
 
 impl Reservation {
-    pub(crate) fn new(account: &Arc<Account>, bytes: usize) -> Self {
+    pub(crate) fn new(account: &Arc<ByteBudget>, bytes: usize) -> Self {
         account.add(bytes);
         Self {
             account: Arc::clone(account),
@@ -205,7 +205,7 @@ impl Reservation {
 /// An empty reservation in an unlimited budget.
 impl Default for Reservation {
     fn default() -> Self {
-        Self::new(&Arc::new(Account::new(usize::MAX, 1)), 0)
+        Self::new(&Arc::new(ByteBudget::new(usize::MAX, 1)), 0)
     }
 }
 

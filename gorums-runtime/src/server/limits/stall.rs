@@ -13,7 +13,7 @@ use tonic::Status;
 
 use super::per_address::Reservation;
 use crate::util::Mutex;
-use crate::wire::Account;
+use crate::wire::ByteBudget;
 
 /// Data up to this size is passed to HTTP/2 whole, and is not charged to the reply budget.
 pub(crate) const MAX_UNCHUNKED_BYTES: usize = 16 * 1024;
@@ -58,7 +58,7 @@ struct State<S> {
 }
 
 impl<S: ResponseSource> ChunkedBody<S> {
-    pub(crate) fn new(source: S, budget: &Arc<Account>, stall_timeout: Duration) -> Self {
+    pub(crate) fn new(source: S, budget: &Arc<ByteBudget>, stall_timeout: Duration) -> Self {
         let state = Arc::new(Mutex::new(State {
             source,
             unsent: Bytes::new(),
@@ -183,8 +183,8 @@ mod tests {
     }
 
     /// Returns a body of `len` bytes, its buffer, and a budget that is full while any byte is charged to it.
-    fn body(len: usize) -> (ChunkedBody<OneFrame>, Bytes, Arc<Account>) {
-        let (data, budget) = (Bytes::from(vec![7; len]), Arc::new(Account::new(1, 1)));
+    fn body(len: usize) -> (ChunkedBody<OneFrame>, Bytes, Arc<ByteBudget>) {
+        let (data, budget) = (Bytes::from(vec![7; len]), Arc::new(ByteBudget::new(1, 1)));
         let source = OneFrame(Some(Frame::data(data.clone())));
         (ChunkedBody::new(source, &budget, TIMEOUT), data, budget)
     }

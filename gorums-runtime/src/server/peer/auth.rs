@@ -13,12 +13,12 @@ use crate::client::configuration::Membership;
 #[cfg(feature = "_tls-any")]
 use crate::net::io::InProcess;
 #[cfg(feature = "_tls-any")]
-use crate::net::tls::{Claimed, PeerCertificates, Proof};
+use crate::net::tls::{ClaimedMember, IdentityRule, PeerCertificates};
 #[cfg(feature = "_tls-any")]
 use crate::observe::telemetry;
 #[cfg(feature = "_tls-any")]
 use crate::rpc::NodeAddress;
-use crate::rpc::{Introduction, NodeId, claimed_id};
+use crate::rpc::{LocalIdentity, NodeId, claimed_id};
 
 /// The members of the server's system. Empty for a standalone server. Clones share the state.
 #[derive(Clone, Debug, Default)]
@@ -26,13 +26,13 @@ pub(crate) struct Members(Option<Arc<SystemMembers>>);
 
 #[derive(Debug)]
 struct SystemMembers {
-    introduction: Introduction,
+    introduction: LocalIdentity,
     /// The members as nodes, this process included.
     membership: Membership,
     registry: IdRegistry,
     /// The rule that maps certificates to ids. Without TLS, claimed ids are trusted.
     #[cfg(feature = "_tls-any")]
-    proof: Option<Proof>,
+    proof: Option<IdentityRule>,
 }
 
 /// Request extension with the id of the calling member.
@@ -55,9 +55,9 @@ pub(crate) enum Identity {
 impl Members {
     /// Creates the members of a system that includes this server.
     pub(crate) fn of_system(
-        introduction: Introduction,
+        introduction: LocalIdentity,
         membership: Membership,
-        #[cfg(feature = "_tls-any")] proof: Option<Proof>,
+        #[cfg(feature = "_tls-any")] proof: Option<IdentityRule>,
     ) -> Self {
         Self(Some(Arc::new(SystemMembers {
             introduction,
@@ -132,7 +132,7 @@ impl Members {
                 let claim = system.registry.register(member, process, end)?;
                 // The member is evidently up, so skip the back-off for our own stream to it.
                 if let Ok(node) = system.membership.now().node(member) {
-                    node.stream().hurry();
+                    node.stream().retry_now();
                 }
                 (member, claim)
             }
@@ -184,7 +184,7 @@ impl SystemMembers {
         }
         let presented: Option<&PeerCertificates> = extensions.get();
         let outcome = match presented.and_then(|presented| presented.0.first()) {
-            Some(certificate) => proof.check(certificate, Claimed { id, host }),
+            Some(certificate) => proof.check(certificate, ClaimedMember { id, host }),
             None => Err("it has no certificate".to_owned()),
         };
         outcome.map_err(|why| {

@@ -8,7 +8,7 @@ use crate::client::configuration::{Configuration, Membership};
 use crate::client::manager::{Manager, ManagerBuilder};
 use crate::client::node::{Node, Shared};
 use crate::client::node_state::{Connections, Connectivity, DISCONNECTED};
-use crate::client::stream::{Carrier, Numbers};
+use crate::client::stream::{CallIds, ReverseStream};
 use crate::net::channel::Endpoint;
 use crate::net::dial::{ConnectionOptions, Connector};
 use crate::rpc::{Address, NodeAddress, NodeId, Transport};
@@ -112,7 +112,7 @@ impl Clients {
         Self(Arc::new(ClientPool {
             shared: Shared {
                 connections: Connections::of_clients(),
-                numbers: Numbers::of_server(),
+                call_ids: CallIds::for_reverse_calls(),
                 ..options.shared()
             },
             connection: ConnectionOptions::new(ManagerBuilder::DEFAULT_CONNECT_TIMEOUT)
@@ -151,7 +151,7 @@ impl Clients {
         &self,
         name: Option<u128>,
         address: Option<SocketAddr>,
-        carrier: Carrier,
+        carrier: ReverseStream,
     ) -> Option<ConnectedClient> {
         let mut state = self.0.state.lock();
         let id = NodeId::new(state.next);
@@ -170,7 +170,12 @@ impl Clients {
         Some(ConnectedClient { clients, node })
     }
 
-    fn node(&self, id: NodeId, address: Option<SocketAddr>, carrier: Carrier) -> Option<Node> {
+    fn node(
+        &self,
+        id: NodeId,
+        address: Option<SocketAddr>,
+        carrier: ReverseStream,
+    ) -> Option<Node> {
         let name = match address {
             Some(address) => address.to_string(),
             None => "a client without an address".to_owned(),
@@ -183,11 +188,11 @@ impl Clients {
         };
         let tasks = pool.tasks.child();
         let endpoint = Endpoint::new(&address, &pool.connection, tasks.clone());
-        let link = endpoint.ok()?.connect_lazy();
+        let channels = endpoint.ok()?.connect_lazy();
         let (shared, watch) = (&pool.shared, pool.runtime_watch.clone());
         Some(Node::new(
             address,
-            link,
+            channels,
             Some(carrier),
             shared,
             tasks,

@@ -8,7 +8,7 @@ use tonic::Status;
 use tonic::codec::{DecodeBuf, Decoder};
 
 use crate::rpc::{Method, MethodDescriptor};
-use crate::util::{Panicked, decode_error, guard};
+use crate::util::{Panicked, catch_panic, decode_error};
 
 /// A tonic decoder for the requests of `M`.
 pub(super) struct RequestDecoder<M>(pub(super) PhantomData<fn() -> M>);
@@ -24,7 +24,7 @@ impl<M: Method> Decoder for RequestDecoder<M> {
 
 /// Like [`decode`], but turns a panic in the message's `Message` impl into a status.
 pub(crate) fn decode_catching_panic<M: Method>(request: impl Buf) -> Result<M::Request, Status> {
-    guard(|| decode::<M>(request))
+    catch_panic(|| decode::<M>(request))
         .unwrap_or_else(|panicked| Err(panicked_before_handler(&M::DESCRIPTOR, &panicked)))
 }
 

@@ -18,8 +18,8 @@ use tonic::codec::CompressionEncoding;
 use tonic::{Status, Streaming};
 
 use super::decode::RequestDecoder;
-use crate::rpc::status::is_of_transport;
-use crate::rpc::{Alarm, Deadline, GRPC_TIMEOUT, MessageSize, Method};
+use crate::rpc::status::is_transport_error;
+use crate::rpc::{Deadline, DeadlineTimer, GRPC_TIMEOUT, MessageSize, Method};
 use crate::server::limits::{QuotaGuard, Reservation, StreamLimits};
 use crate::util::{Mutex, debug_fields};
 
@@ -43,7 +43,7 @@ enum RequestBody {
         /// The handler's waker, while it waits for a request.
         reader: Option<Waker>,
         /// Expires at the client's deadline.
-        timer: Alarm,
+        timer: DeadlineTimer,
     },
     /// The client has finished sending.
     Complete,
@@ -71,7 +71,7 @@ impl RequestStream {
                 body: mem::take(request.body_mut()),
                 can_be_reset: request.version() == Version::HTTP_2,
                 reader: None,
-                timer: deadline.alarm(),
+                timer: deadline.timer(),
             })),
         }
     }
@@ -84,7 +84,7 @@ impl RequestStream {
             self.clone(),
             StatusCode::OK,
             self.encoding,
-            Some(self.max_message_size.most()),
+            Some(self.max_message_size.max_bytes()),
         )
     }
 
@@ -182,7 +182,7 @@ impl RequestBody {
             }
             Poll::Ready(None) => (Self::Complete, HeaderMap::new()),
             Poll::Ready(Some(Err(status))) => match status.source() {
-                Some(source) if is_of_transport(source) => (Self::Aborted, HeaderMap::new()),
+                Some(source) if is_transport_error(source) => (Self::Aborted, HeaderMap::new()),
                 _ => return Poll::Ready(Err(status)),
             },
         };

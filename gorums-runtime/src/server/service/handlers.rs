@@ -105,7 +105,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
                             && let Some(failures) = &failures
                         {
                             // This fails only if the stream has ended, which the client reports.
-                            let _ = failures.send(RpcStatus::of(&status)).await;
+                            let _ = failures.send(RpcStatus::from_status(&status)).await;
                         }
                     }
                     Ok(AnyMessage::new(M::Reply::default()))

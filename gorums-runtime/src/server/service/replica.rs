@@ -216,7 +216,7 @@ impl<S> tower::Service<http::Request<Body>> for ReplicaServer<S> {
 fn name_limit(answer: http::Response<Body>, limit: MessageSize) -> http::Response<Body> {
     match status::failure(answer.headers()) {
         Some(status) if matches!(status.code(), Code::OutOfRange | Code::ResourceExhausted) => {
-            limit.name(status, "request").into_http()
+            limit.explain(status, "request").into_http()
         }
         _ => answer,
     }

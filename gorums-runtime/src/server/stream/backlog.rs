@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::observe::metrics::WaitTimer;
 use crate::rpc::Deadline;
 use crate::server::limits::{Reservation, StreamLimits};
-use crate::wire::{Entries, Payload};
+use crate::wire::{Payload, RawMetadata};
 
 /// Factor by which the handler limit rises while a nested call is queued. The running handlers may depend on that call,
 /// and would deadlock.
@@ -22,7 +22,7 @@ pub(super) struct Request {
     pub(super) number: u64,
     /// Index into the method table.
     pub(super) method: usize,
-    pub(super) entries: Entries,
+    pub(super) entries: RawMetadata,
     pub(super) deadline: Deadline,
     /// Whether the call was made by a handler at the client.
     pub(super) is_nested: bool,
@@ -199,13 +199,13 @@ mod tests {
     use std::time::{Duration, Instant};
 
     use super::*;
-    use crate::wire::Account;
+    use crate::wire::ByteBudget;
 
     fn request(number: u64) -> QueuedRequest {
         let request = Request {
             number,
             method: 0,
-            entries: Entries::default(),
+            entries: RawMetadata::default(),
             deadline: Deadline::none(),
             is_nested: false,
         };
@@ -259,7 +259,7 @@ mod tests {
     #[test]
     fn address_budget_is_shared_but_allows_one_request_per_stream() {
         let size = request(0).size();
-        let peer = Arc::new(Account::new(3 * size, 1));
+        let peer = Arc::new(ByteBudget::new(3 * size, 1));
         let backlog = || Backlog::new(StreamLimits::new(), Reservation::new(&peer, 0));
         let [mut first, mut second] = [backlog(), backlog()];
         for number in 0..3 {
@@ -274,7 +274,7 @@ mod tests {
         assert_eq!(numbers(&mut first), [0, 2]);
         assert!(second.ensure_capacity());
         drop(second);
-        assert!(peer.has_room(usize::MAX, false), "nothing waits");
+        assert!(peer.has_capacity(usize::MAX, false), "nothing waits");
     }
 
     #[test]

@@ -18,8 +18,8 @@ use crate::server::handler::{
     panicked,
 };
 use crate::server::request::decode;
-use crate::util::{Panicked, guard};
-use crate::wire::{Frame, MethodName, Payload, Queue};
+use crate::util::{Panicked, catch_panic};
+use crate::wire::{GrpcFrame, MethodName, Payload, Queue};
 
 /// The table of methods available on node streams. The first entry has an empty name and handles unknown methods.
 ///
@@ -116,7 +116,7 @@ pub(crate) trait HandlerSlot: Send {
     fn start(self: Pin<&mut Self>, call: Call<'_>);
 
     /// Polls the handler. On completion, encodes the call's final message, if any, into `reply`.
-    fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>, reply: &mut Frame) -> Poll<()>;
+    fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>, reply: &mut GrpcFrame) -> Poll<()>;
 }
 
 /// Factory for a method's [`HandlerSlot`].
@@ -164,7 +164,7 @@ struct TimeoutState {
 impl<S, F, R, L> MethodSlot<S, F, R, L>
 where
     S: Fn(Call<'_>) -> Running<F, R>,
-    L: Fn(ReplyEncoder, Outcome<R>, &mut Frame),
+    L: Fn(ReplyEncoder, Outcome<R>, &mut GrpcFrame),
 {
     fn new(start: S, finish: L) -> Self {
         Self {
@@ -181,7 +181,7 @@ impl<S, F, R, L> HandlerSlot for MethodSlot<S, F, R, L>
 where
     S: Fn(Call<'_>) -> Running<F, R> + Send,
     F: Future<Output = Result<R, Status>> + Send,
-    L: Fn(ReplyEncoder, Outcome<R>, &mut Frame) + Send,
+    L: Fn(ReplyEncoder, Outcome<R>, &mut GrpcFrame) + Send,
 {
     fn start(self: Pin<&mut Self>, call: Call<'_>) {
         let mut this = self.project();
@@ -196,13 +196,13 @@ where
         this.running.set(Some((this.start)(call)));
     }
 
-    fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>, reply: &mut Frame) -> Poll<()> {
+    fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>, reply: &mut GrpcFrame) -> Poll<()> {
         let mut this = self.project();
         let (Some(encoder), finish) = (*this.encoder, this.finish) else {
             return Poll::Ready(());
         };
         // Encoding can run user code, so it can panic too.
-        let polled = guard(|| {
+        let polled = catch_panic(|| {
             let Some(handler) = this.running.as_mut().as_pin_mut() else {
                 return Poll::Ready(());
             };
@@ -240,7 +240,7 @@ where
 }
 
 /// Encodes the reply or error of a unary call.
-pub(crate) fn reply(encoder: ReplyEncoder, outcome: Outcome<impl Message>, frame: &mut Frame) {
+pub(crate) fn reply(encoder: ReplyEncoder, outcome: Outcome<impl Message>, frame: &mut GrpcFrame) {
     let reply = outcome.unwrap_or_else(|it| Err(panicked(encoder.method, &it)));
     if let Err(status) = reply.and_then(|reply| encoder.reply(&reply, frame)) {
         fail(encoder, &status, frame);
@@ -249,7 +249,7 @@ pub(crate) fn reply(encoder: ReplyEncoder, outcome: Outcome<impl Message>, frame
 
 /// Encodes the error of a one-way call that was rejected or panicked. Success has no reply.
 #[inline]
-pub(crate) fn no_reply(encoder: ReplyEncoder, outcome: Outcome<()>, frame: &mut Frame) {
+pub(crate) fn no_reply(encoder: ReplyEncoder, outcome: Outcome<()>, frame: &mut GrpcFrame) {
     if let Err(status) = outcome.unwrap_or_else(|it| Err(panicked(encoder.method, &it))) {
         fail(encoder, &status, frame);
     }
@@ -258,7 +258,7 @@ pub(crate) fn no_reply(encoder: ReplyEncoder, outcome: Outcome<()>, frame: &mut 
 /// Returns the factory for a unary or one-way method. `finish` encodes the handler's result.
 pub(crate) fn unary_factory<M: Method, R, Fut>(
     handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
-    finish: impl Fn(ReplyEncoder, Outcome<R>, &mut Frame) + Copy + Send + Sync + 'static,
+    finish: impl Fn(ReplyEncoder, Outcome<R>, &mut GrpcFrame) + Copy + Send + Sync + 'static,
 ) -> Arc<MakeHandler>
 where
     R: Message + 'static,
@@ -289,7 +289,7 @@ pub(crate) fn streaming_factory<M: Method, Fut>(
 where
     Fut: Future<Output = Result<(), Status>> + Send + 'static,
 {
-    let end = |encoder: ReplyEncoder, outcome: Outcome<()>, frame: &mut Frame| match outcome
+    let end = |encoder: ReplyEncoder, outcome: Outcome<()>, frame: &mut GrpcFrame| match outcome
         .unwrap_or_else(|it| Err(panicked(encoder.method, &it)))
     {
         Ok(()) => *frame = encoder.end().unwrap_or_default(),
@@ -315,7 +315,7 @@ where
 
 /// Encodes an error reply into `frame`.
 #[cold]
-fn fail(encoder: ReplyEncoder, status: &Status, frame: &mut Frame) {
+fn fail(encoder: ReplyEncoder, status: &Status, frame: &mut GrpcFrame) {
     *frame = encoder.failure(status).unwrap_or_default();
 }
 
@@ -336,7 +336,7 @@ pub(crate) fn unknown_method_slot() -> Pin<Box<dyn HandlerSlot>> {
         Running::Left(refused.map(|rejection| Ok((name, rejection))))
     };
     let finish =
-        |encoder: ReplyEncoder, outcome: Outcome<(Box<[u8]>, Status)>, frame: &mut Frame| {
+        |encoder: ReplyEncoder, outcome: Outcome<(Box<[u8]>, Status)>, frame: &mut GrpcFrame| {
             if let Ok(Ok((name, rejection))) = outcome {
                 let refused = failure(encoder.number, MethodName::Received(&name), &rejection);
                 *frame = refused.unwrap_or_default();

@@ -84,5 +84,5 @@ fn report(holder: &Context, waiting: usize, cx: &mut task::Context<'_>) {
         "call ctx.release() before the handler waits for others"
     };
     let (caller, address) = (holder.peer(), holder.peer_address());
-    telemetry::kept_turn(holder.method(), caller, address, waiting, hint);
+    telemetry::handler_blocks_stream(holder.method(), caller, address, waiting, hint);
 }

@@ -9,8 +9,8 @@ use http::HeaderValue;
 use tokio::time::Instant;
 use tonic::Status;
 
-use crate::rpc::{Alarm, Deadline, parse_grpc_timeout};
-use crate::wire::{Head, KEEP_ALIVE};
+use crate::rpc::{Deadline, DeadlineTimer, parse_grpc_timeout};
+use crate::wire::{KEEP_ALIVE, MessageHeader};
 
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_INTERVAL: Duration = Duration::from_secs(60 * 60);
@@ -30,21 +30,21 @@ pub(super) struct KeepAlive {
     /// When the stream last sent something.
     sent: Instant,
     /// Expires when the next message may be due.
-    alarm: Alarm,
+    alarm: DeadlineTimer,
 }
 
 impl KeepAlive {
     /// Starts the timer. `interval` must not exceed one hour.
     pub(super) fn new(interval: Duration) -> Result<Self, Status> {
-        let head = Head {
+        let head = MessageHeader {
             entry: Some((KEEP_ALIVE, "")),
-            ..Head::default()
+            ..MessageHeader::default()
         };
         Ok(Self {
             interval,
-            message: Bytes::copy_from_slice(head.alone()?.as_slice()),
+            message: Bytes::copy_from_slice(head.encode_empty()?.as_slice()),
             sent: Instant::now(),
-            alarm: Deadline::after(Some(interval)).alarm(),
+            alarm: Deadline::after(Some(interval)).timer(),
         })
     }
 
@@ -69,7 +69,7 @@ impl KeepAlive {
                 self.record_sent();
             }
             // Set here, once per interval, rather than for each message that is sent.
-            self.alarm = Deadline::at(self.sent + self.interval).alarm();
+            self.alarm = Deadline::at(self.sent + self.interval).timer();
             if is_due {
                 return Poll::Ready(self.message.clone());
             }

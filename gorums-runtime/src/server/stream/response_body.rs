@@ -10,14 +10,14 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
 use super::keepalive::KeepAlive;
-use crate::net::io::MAX_FRAME;
+use crate::net::io::MAX_FRAME_BYTES;
 use crate::server::limits::{PolledFrame, QuotaGuard, ResponseSource, trailers};
-use crate::wire::{CarryingBody, MessageSource, Queue, WholeMessages};
+use crate::wire::{InterleavedBody, MessageSource, Queue, WholeMessages};
 
 /// The transport's end of a session: its replies and the server's reverse calls. Dropping it aborts the session.
 #[derive(Debug)]
 pub(super) struct Outgoing {
-    pub(super) messages: CarryingBody<Queue>,
+    pub(super) messages: InterleavedBody<Queue>,
     pub(super) queue: Arc<Queue>,
     /// The error that ends the stream, if any.
     pub(super) error: Arc<OnceLock<Status>>,
@@ -76,7 +76,7 @@ impl StreamResponse {
 }
 
 impl ResponseSource for StreamResponse {
-    const MAX_CHUNK_BYTES: usize = MAX_FRAME as usize;
+    const MAX_CHUNK_BYTES: usize = MAX_FRAME_BYTES as usize;
 
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
         let data = match self.state {

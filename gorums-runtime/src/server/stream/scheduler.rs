@@ -14,13 +14,13 @@ use super::backlog::Backlog;
 use super::dispatch::{Call, HandlerSlot};
 use super::head_of_line::BlockingDetector;
 use super::ordering::OrderingGuard;
-use crate::client::nested::KeptTurn;
+use crate::client::nested::BlockingCall;
 use crate::observe::metrics::HandlerBurst;
 use crate::rpc::MethodDescriptor;
 use crate::server::handler::{Context, ReplyEncoder, SlowPollDetector, reply, timed_poll};
 use crate::server::limits::{Reservation, StreamLimits};
-use crate::util::{Mutex, Panicked, guard};
-use crate::wire::{Frame, Queue};
+use crate::util::{Mutex, Panicked, catch_panic};
+use crate::wire::{GrpcFrame, Queue};
 
 /// The queued requests and running handlers of one stream.
 #[derive(Default)]
@@ -33,7 +33,7 @@ pub(super) struct Scheduler {
     /// The current handler and its method index. Kept for the next call, which usually has the same method.
     slot: Option<(usize, Pin<Box<dyn HandlerSlot>>)>,
     /// Reusable buffer for encoding replies.
-    reply: Frame,
+    reply: GrpcFrame,
     /// Reusable allocation for the next call's context.
     pub(super) spare_context: Option<Context>,
     released: ReleasedHandlers,
@@ -68,7 +68,7 @@ impl RunningHandler {
     #[cold]
     fn poll_blocking<T>(&self, poll: impl FnOnce() -> T) -> T {
         match self.context.peer() {
-            Some(caller) => KeptTurn {
+            Some(caller) => BlockingCall {
                 caller,
                 number: self.encoder.number,
             }
@@ -80,7 +80,7 @@ impl RunningHandler {
     /// Enqueues the call's final message, unless it is empty or the call was cancelled. Fails if the queue cannot even
     /// take an error reply.
     #[inline]
-    fn answer(&self, answer: &Frame, queue: &Queue) -> Result<(), Status> {
+    fn answer(&self, answer: &GrpcFrame, queue: &Queue) -> Result<(), Status> {
         if answer.as_slice().is_empty() || self.context.is_abandoned() {
             return Ok(());
         }
@@ -123,7 +123,7 @@ impl Scheduler {
     ) -> Result<(), Panicked> {
         let (encoder, context) = (call.encoder, call.context.clone());
         let last = self.slot.take().filter(|(of, _)| *of == index);
-        guard(|| {
+        catch_panic(|| {
             let (_, slot) = self
                 .slot
                 .insert(last.unwrap_or_else(|| (index, make_handler())));
@@ -267,8 +267,8 @@ impl Scheduler {
 }
 
 /// Runs a handler to completion, and returns the call's final message.
-async fn run(mut slot: Pin<Box<dyn HandlerSlot>>, method: &MethodDescriptor) -> Frame {
-    let mut answer = Frame::default();
+async fn run(mut slot: Pin<Box<dyn HandlerSlot>>, method: &MethodDescriptor) -> GrpcFrame {
+    let mut answer = GrpcFrame::default();
     poll_fn(|cx| timed_poll(method, || slot.as_mut().poll(cx, &mut answer))).await;
     answer
 }

@@ -21,12 +21,12 @@ use super::keepalive::{self, KeepAlive};
 use super::ordering::{ClientName, NamedClients, StreamName};
 use super::response_body::{Outgoing, StreamResponse};
 use super::session::Session;
-use crate::client::stream::{Carrier, ReverseServer, ReverseSession};
+use crate::client::stream::{ReverseServer, ReverseSession, ReverseStream};
 #[cfg(feature = "metrics")]
 use crate::observe::metrics::{
     Metrics, SERVER_STREAMS, SERVER_UNREAD, Samples, ServerMeter, Source,
 };
-use crate::rpc::{DYNAMIC, MethodDescriptor, NodeId, claimed_id};
+use crate::rpc::{ANONYMOUS_NODE_ID, MethodDescriptor, NodeId, claimed_id};
 use crate::server::handler::ServerShared;
 #[cfg(feature = "metrics")]
 use crate::server::limits::AddressQuotas;
@@ -36,8 +36,8 @@ use crate::server::peer::{
 };
 use crate::util::debug_fields;
 use crate::wire::{
-    ACCEPTED, CLIENT, Capacity, CarryingBody, EXTENSIONS, FOLLOWS, KEEP_ALIVE, Messages, PATH,
-    Queue, QueueBody, ReverseBody, SERVICE, STREAM,
+    ACCEPTED, CLIENT, Capacity, EXTENSIONS, FOLLOWS, InterleavedBody, KEEP_ALIVE, MessageReader,
+    PATH, Queue, QueueBody, ReverseBody, SERVICE, STREAM,
 };
 
 /// The gRPC service that serves replica methods on node streams.
@@ -128,7 +128,7 @@ impl NodeStreams {
         let clients = self.clients.as_ref().filter(|_| requested.accepts_calls);
         let client = clients.and_then(|clients| {
             let (requests, reverse) = ReverseBody::new();
-            let carrier = Carrier::new(requests, requested.extended, gone.clone());
+            let carrier = ReverseStream::new(requests, requested.extended, gone.clone());
             Some((clients.admit(process, address, carrier)?, reverse))
         });
         let (client, reverse) = client.unzip();
@@ -137,15 +137,18 @@ impl NodeStreams {
         }
         let drain_expired = head.extensions.remove().unwrap_or_default();
         let (peer, ()) = Peer::of(Request::from_parts(headers, head.extensions, ()));
-        let requests = Messages::new(body, self.shared.max_message_size.most_on_stream());
+        let requests = MessageReader::new(
+            body,
+            self.shared.max_message_size.max_stream_message_bytes(),
+        );
         let capacity = Capacity {
             messages: limits.replies,
             bytes: limits.reply_bytes,
         };
-        let queue = Arc::new(Queue::of_replies(capacity, Arc::clone(&quota.unread)));
+        let queue = Arc::new(Queue::for_replies(capacity, Arc::clone(&quota.unread)));
         let error = Arc::default();
         let replies = QueueBody::new(Arc::clone(&queue), queue.stream());
-        let replies = CarryingBody::new(replies, reverse);
+        let replies = InterleavedBody::new(replies, reverse);
         let session = Session {
             methods: Arc::clone(&self.methods),
             shared: self.shared.clone(),
@@ -313,7 +316,7 @@ impl StreamHeaders {
         headers.remove(CLIENT);
         headers.remove(STREAM);
         Ok(Self {
-            accepts_calls: node_id == Some(DYNAMIC),
+            accepts_calls: node_id == Some(ANONYMOUS_NODE_ID),
             extended: headers.contains_key(EXTENSIONS),
             name: client
                 .zip(stream)

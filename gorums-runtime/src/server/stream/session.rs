@@ -20,10 +20,10 @@ use crate::server::handler::{Context, ReplyEncoder, ServerShared, failure, reply
 use crate::server::limits::Reservation;
 use crate::server::peer::{ConnectedClient, DrainExpired, Peer, Registration};
 use crate::server::request::panicked_before_handler;
-use crate::util::{Panicked, Seldom};
+use crate::util::{Panicked, PollOnWake};
 use crate::wire::{
-    CANCEL, CallNumber, FLUSH, FLUSH_NAME, FOLLOWS, FROM_SERVER, HELD_TURN, Head, Messages,
-    MethodName, Payload, Queue, Received, StreamMessage,
+    BLOCKED_NOTICE, CANCEL, CallNumber, FLUSH, FLUSH_NAME, FOLLOWS, FROM_SERVER, MessageHeader,
+    MessageReader, MethodName, Payload, Queue, Received, StreamMessage,
 };
 
 /// Max steps before the session yields to other tasks. Most requests take two.
@@ -71,12 +71,12 @@ enum Pause {
 
 impl Session {
     /// Handles requests until the stream ends. The backlog is charged to `reservation`.
-    pub(super) async fn run(self, mut requests: Messages, reservation: Reservation) {
+    pub(super) async fn run(self, mut requests: MessageReader, reservation: Reservation) {
         let mut scheduler = Scheduler::new(self.shared.limits, reservation);
         // If something panics, the client still learns that its stream has ended.
         let outcome = AssertUnwindSafe(self.serve(&mut requests, &mut scheduler)).catch_unwind();
         let outcome = outcome.await.unwrap_or_else(|payload| {
-            let Panicked(message) = Panicked::with(&*payload);
+            let Panicked(message) = Panicked::from_payload(&*payload);
             Err(Status::internal(format!("the stream panicked: {message}")))
         });
         self.shared
@@ -101,13 +101,13 @@ impl Session {
     /// Reads requests and runs their handlers. Returns the stream's final status.
     async fn serve(
         &self,
-        requests: &mut Messages,
+        requests: &mut MessageReader,
         scheduler: &mut Scheduler,
     ) -> Result<(), Status> {
         if let Some(ordering) = &self.ordering {
             scheduler.wait_for_ordering(Arc::clone(ordering).acquire().boxed());
         }
-        let mut end = pin!(Seldom::new(self.next_end(true, true)));
+        let mut end = pin!(PollOnWake::new(self.next_end(true, true)));
         let mut has_yielded = true;
         loop {
             let pause = poll_fn(|cx| {
@@ -144,14 +144,14 @@ impl Session {
                 }
                 Pause::Stopped => {
                     scheduler.is_rejecting = true;
-                    end.set(Seldom::new(self.next_end(false, false)));
+                    end.set(PollOnWake::new(self.next_end(false, false)));
                     self.refuse(std::mem::take(&mut scheduler.backlog))?;
                 }
                 Pause::DrainExpired => {
                     // A client that has moved to a newer stream ends this one itself. Its last requests may still be
                     // held back by flow control.
                     scheduler.is_rejecting = !scheduler.is_last && !self.is_superseded();
-                    end.set(Seldom::new(self.next_end(true, false)));
+                    end.set(PollOnWake::new(self.next_end(true, false)));
                 }
                 Pause::Gone => return Err(self.gone()),
             }
@@ -168,14 +168,14 @@ impl Session {
             Some(limit) => format!("{number} {method} {limit}"),
             None => format!("{number} {method}"),
         };
-        let head = Head {
+        let head = MessageHeader {
             // The direction bit routes the notice to the calling side.
             number: number & FROM_SERVER,
-            entry: Some((HELD_TURN, &value)),
-            ..Head::default()
+            entry: Some((BLOCKED_NOTICE, &value)),
+            ..MessageHeader::default()
         };
         // The notice is best effort.
-        if let Ok(frame) = head.alone() {
+        if let Ok(frame) = head.encode_empty() {
             let _ = self.queue.push_reply(&frame);
         }
     }
@@ -216,7 +216,7 @@ impl Session {
     /// Polls handlers and reads requests until the session is idle or must yield.
     fn poll(
         &self,
-        requests: &mut Messages,
+        requests: &mut MessageReader,
         scheduler: &mut Scheduler,
         cx: &mut task::Context<'_>,
     ) -> Poll<Result<Pause, Status>> {
@@ -231,7 +231,7 @@ impl Session {
     /// Runs up to [`MAX_STEPS`] steps, without waiting for released handlers.
     fn step(
         &self,
-        requests: &mut Messages,
+        requests: &mut MessageReader,
         scheduler: &mut Scheduler,
         cx: &mut task::Context<'_>,
     ) -> Poll<Result<Pause, Status>> {
@@ -240,7 +240,7 @@ impl Session {
         for _ in 0..MAX_STEPS {
             if let Poll::Ready(outcome) = scheduler.poll_handlers(&self.queue, cx) {
                 outcome?;
-            } else if self.queue.poll_room(cx).is_pending() {
+            } else if self.queue.poll_capacity(cx).is_pending() {
                 // Backpressure: a client that does not read its replies cannot start more handlers.
                 return if scheduler.is_done() {
                     Poll::Ready(Ok(Pause::Done))
@@ -259,7 +259,8 @@ impl Session {
             } else if scheduler.closed || !scheduler.backlog.ensure_capacity() {
                 scheduler.release_ordering();
                 return Poll::Pending;
-            } else if let (received_at, Some(received)) = (requests.came(), requests.next()?) {
+            } else if let (received_at, Some(received)) = (requests.received_at(), requests.next()?)
+            {
                 self.dispatch(received, received_at, scheduler)?;
             } else {
                 scheduler.release_ordering();
@@ -279,7 +280,7 @@ impl Session {
         {
             let method = match request.method {
                 Methods::UNKNOWN => MethodName::Received(&payload),
-                known => MethodName::Of(self.methods.at(known).method),
+                known => MethodName::Descriptor(self.methods.at(known).method),
             };
             self.fail(request.number, method, &status)?;
         }
@@ -405,12 +406,12 @@ impl Session {
         let size = payload.bytes().len();
         if request.method == Methods::UNKNOWN {
             if payload.bytes() == FLUSH_NAME {
-                let head = Head {
+                let head = MessageHeader {
                     number: request.number,
-                    method: Some(MethodName::Of(&FLUSH)),
-                    ..Head::default()
+                    method: Some(MethodName::Descriptor(&FLUSH)),
+                    ..MessageHeader::default()
                 };
-                return reply(&self.queue, &head.alone()?);
+                return reply(&self.queue, &head.encode_empty()?);
             }
             self.shared.meter.refuse_unknown();
         } else if let Err(status) = self.shared.max_message_size.check("request", size) {

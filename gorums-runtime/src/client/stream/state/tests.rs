@@ -5,8 +5,8 @@ use fastrand::Rng;
 
 use super::*;
 use crate::client::options::ReplyLimit;
-use crate::client::stream::call_ids::Numbers;
-use crate::client::stream::reply_channel::Mail;
+use crate::client::stream::call_ids::CallIds;
+use crate::client::stream::reply_channel::EventBatch;
 use crate::rpc::MethodDescriptor;
 use crate::wire::{Deframer, MethodName, Received, RpcStatus};
 
@@ -22,14 +22,14 @@ fn state(stragglers: usize) -> StreamState {
     StreamState::new(CAPACITY, stragglers, StreamNumber::FIRST)
 }
 
-fn frame(number: CallNumber, payload: usize) -> Frame {
-    let head = Head {
+fn frame(number: CallNumber, payload: usize) -> GrpcFrame {
+    let head = MessageHeader {
         number: number.get(),
-        method: Some(MethodName::Of(&READ)),
-        ..Head::default()
+        method: Some(MethodName::Descriptor(&READ)),
+        ..MessageHeader::default()
     };
     let payload = "p".repeat(payload);
-    head.with(&payload).expect("it is small")
+    head.encode(&payload).expect("it is small")
 }
 
 fn number(index: u64) -> CallNumber {
@@ -53,13 +53,13 @@ fn arrival() -> Arrival {
 /// A call that waits for the answer of one node.
 struct Call {
     number: CallNumber,
-    channel: Arc<Inbox>,
-    batch: Mail,
+    channel: Arc<ReplyChannel>,
+    batch: EventBatch,
 }
 
 impl Call {
     fn new(index: u64, method: &'static MethodDescriptor) -> Self {
-        let (channel, batch) = Inbox::new(method, 1, ReplyLimit::default());
+        let (channel, batch) = ReplyChannel::new(method, 1, ReplyLimit::default());
         Self {
             number: number(index),
             channel,
@@ -67,10 +67,10 @@ impl Call {
         }
     }
 
-    fn origin(&self) -> Sender {
+    fn origin(&self) -> Origin {
         let streams = self.channel.is_of_method(b"proto.Storage.Watch");
         let request = Request::new(&self.channel, 0, now(), streams);
-        Sender::Call(self.number, request)
+        Origin::Call(self.number, request)
     }
 
     /// Takes the received events as strings: "reply", "end" or an error code.
@@ -88,7 +88,7 @@ impl Call {
 
 /// Drains the queue and returns the call ids, negated for cancellations.
 fn sent(state: &mut StreamState) -> Vec<i64> {
-    let (mut batch, stream) = (Burst::default(), state.queue().stream());
+    let (mut batch, stream) = (Batch::default(), state.queue().stream());
     let mut cx = Context::from_waker(Waker::noop());
     let mut all = Vec::new();
     while state.queue().len() > 0 {
@@ -113,15 +113,15 @@ fn numbers(bytes: Bytes) -> Vec<i64> {
 
 /// Answers a request: with a reply, the last of a stream, or a failure.
 fn answer(state: &mut StreamState, number: CallNumber, method: &[u8], kind: &str) -> &'static str {
-    let status = RpcStatus::of(&Status::aborted("no"));
-    let head = Head {
+    let status = RpcStatus::from_status(&Status::aborted("no"));
+    let head = MessageHeader {
         number: number.get(),
         method: Some(MethodName::Received(method)),
         status: (kind == "fail").then_some(&status),
         entry: (kind == "end").then_some((END, "")),
-        ..Head::default()
+        ..MessageHeader::default()
     };
-    let frame = head.with(&"a reply".to_string()).expect("it is small");
+    let frame = head.encode(&"a reply".to_string()).expect("it is small");
     let bytes = Bytes::copy_from_slice(&frame.as_slice()[5..]);
     let message = StreamMessage::decode(&bytes, &bytes).expect("it is well-formed");
     let mut woken = Vec::new();
@@ -144,7 +144,7 @@ fn reply(state: &mut StreamState, number: CallNumber) -> &'static str {
 fn a_request_is_answered_once() {
     let mut state = state(10);
     let mut call = Call::new(0, &READ);
-    assert!(state.has_room(1));
+    assert!(state.has_capacity(1));
     assert!(state.send(&frame(call.number, 1), call.origin()).0);
     assert_eq!(state.waiting().count(), 1);
     assert_eq!(sent(&mut state), [1]);
@@ -194,7 +194,7 @@ fn a_call_that_leaves_too_many_replies_unread_fails_on_that_node() {
         replies: 2,
         bytes: 1000,
     };
-    let (channel, batch) = Inbox::new(&WATCH, 1, limit);
+    let (channel, batch) = ReplyChannel::new(&WATCH, 1, limit);
     let mut call = Call {
         number: number(0),
         channel,
@@ -216,7 +216,7 @@ fn parked_messages_stay_in_order_after_a_cancellation() {
     let mut state = state(10);
     let calls: Vec<_> = (0..5).map(|index| Call::new(index, &READ)).collect();
     let _ = state.send(&frame(calls[0].number, 900), calls[0].origin());
-    assert!(!state.has_room(500));
+    assert!(!state.has_capacity(500));
     let mut stand = |call: &Call, payload| {
         let message = frame(call.number, payload);
         let _ = state.park(message, call.origin());
@@ -225,10 +225,10 @@ fn parked_messages_stay_in_order_after_a_cancellation() {
     stand(&calls[2], 900);
     stand(&calls[3], 100);
     // It would fit, but must not overtake the parked messages.
-    assert!(!state.has_room(1));
+    assert!(!state.has_capacity(1));
     assert!(state.cancel(calls[2].number).is_none());
     assert_eq!(sent(&mut state), [1, 2, 4]);
-    assert!(state.has_room(1));
+    assert!(state.has_capacity(1));
 }
 
 #[test]
@@ -280,7 +280,7 @@ fn cancellations_go_to_the_stream_of_their_request() {
     state.cancel(calls[1].number);
     state.open(true);
     assert_eq!(sent(&mut state), [3]);
-    let (mut batch, mut cx) = (Burst::default(), Context::from_waker(Waker::noop()));
+    let (mut batch, mut cx) = (Batch::default(), Context::from_waker(Waker::noop()));
     assert!(state.poll_take(first, &mut batch, &mut cx).is_ready());
     // The message with the number 0 marks the last request.
     assert_eq!(numbers(batch.send()), [-1, 0, -2]);
@@ -290,8 +290,8 @@ fn cancellations_go_to_the_stream_of_their_request() {
 fn send_one_way(state: &mut StreamState, count: u64) {
     for index in 0..count {
         let number = CallNumber::one_way(index);
-        let (notifier, _) = Receipt::new();
-        let _ = state.send(&frame(number, 10), Sender::OneWay(number, notifier));
+        let (notifier, _) = SendNotifier::new();
+        let _ = state.send(&frame(number, 10), Origin::OneWay(number, notifier));
     }
 }
 
@@ -331,7 +331,7 @@ fn broken_stream_fails_its_requests_but_not_parked_ones() {
     let _ = state.send(&frame(calls[0].number, 500), calls[0].origin());
     assert_eq!(sent(&mut state), [1]);
     let _ = state.send(&frame(calls[1].number, 900), calls[1].origin());
-    let _ = state.let_go(calls[0].number, Deadline::none());
+    let _ = state.detach(calls[0].number, Deadline::none());
     let waits = frame(calls[2].number, 500);
     let _ = state.park(waits, calls[2].origin());
     let broken = state.fail_stream(StreamNumber::FIRST, StreamNumber::FIRST.next());
@@ -378,9 +378,9 @@ fn stragglers_are_bounded_by_limit_and_deadline() {
     }
     assert_eq!(sent(&mut state), [1, 2, 3]);
     let at = |seconds| Deadline::at(begin + Duration::from_secs(seconds));
-    assert_eq!(state.let_go(calls[0].number, at(5)), TimerChange::New);
-    assert_eq!(state.let_go(calls[1].number, at(4)), TimerChange::Earlier);
-    assert_eq!(state.let_go(calls[2].number, at(6)), TimerChange::Same);
+    assert_eq!(state.detach(calls[0].number, at(5)), TimerChange::New);
+    assert_eq!(state.detach(calls[1].number, at(4)), TimerChange::Earlier);
+    assert_eq!(state.detach(calls[2].number, at(6)), TimerChange::Same);
     assert_eq!(sent(&mut state), [-1]);
     assert_eq!(reply(&mut state, calls[0].number), "unexpected");
     assert_eq!(state.expire(begin + Duration::from_secs(4)).len(), 1);
@@ -398,7 +398,7 @@ fn small_frames_are_padded_when_many_are_unacknowledged() {
     let stream = state.queue().stream();
     let mut cx = Context::from_waker(Waker::noop());
     let mut sent = |state: &mut StreamState, index| {
-        let mut batch = Burst::default();
+        let mut batch = Batch::default();
         let call = Call::new(index, &READ);
         let _ = state.send(&frame(call.number, 1), call.origin());
         assert!(state.poll_take(stream, &mut batch, &mut cx).is_ready());
@@ -426,7 +426,7 @@ struct Tracked {
 /// in random order.
 struct Run {
     rng: Rng,
-    numbers: Numbers,
+    numbers: CallIds,
     state: StreamState,
     calls: BTreeMap<i64, Tracked>,
     /// The unanswered requests that the node has received on this stream.
@@ -441,7 +441,7 @@ impl Run {
         state.open(seed.is_multiple_of(2));
         Self {
             rng: Rng::with_seed(seed),
-            numbers: Numbers::default(),
+            numbers: CallIds::default(),
             state,
             calls: BTreeMap::new(),
             at_node: Vec::new(),
@@ -463,7 +463,7 @@ impl Run {
 
     fn call(&mut self) {
         let number = self.numbers.call();
-        let (channel, batch) = Inbox::new(&READ, 1, ReplyLimit::default());
+        let (channel, batch) = ReplyChannel::new(&READ, 1, ReplyLimit::default());
         let call = Call {
             number,
             channel,
@@ -471,7 +471,7 @@ impl Run {
         };
         let frame = frame(number, self.rng.usize(..300));
         let mut ends = Vec::new();
-        if self.state.has_room(frame.as_slice().len()) {
+        if self.state.has_capacity(frame.as_slice().len()) {
             _ = self.state.send(&frame, call.origin())
         } else {
             ends.push("refused")
@@ -524,7 +524,7 @@ impl Run {
                 .state
                 .waiting()
                 .any(|waiting| waiting == tracked.call.number);
-            let _ = self.state.let_go(tracked.call.number, Deadline::none());
+            let _ = self.state.detach(tracked.call.number, Deadline::none());
             if was_waiting {
                 tracked.ends.push("decided");
             }
