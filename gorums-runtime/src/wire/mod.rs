@@ -31,4 +31,4 @@ pub(crate) use ids::{
 pub(crate) use reader::Deframer;
 pub(crate) use reader::{MessageReader, Received};
 pub(crate) use send_buffer::Batch;
-pub(crate) use send_queue::{BatchSource, Queue, QueueState};
+pub(crate) use send_queue::{BatchSource, Queue, QueueState, ReplyTo};

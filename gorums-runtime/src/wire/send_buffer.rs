@@ -1,11 +1,12 @@
 //! The storage of a send queue, and the batches taken from it.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, VecDeque};
 
 use bytes::{Bytes, BytesMut};
+use tokio::time::Instant;
 
 use super::buffer::{GrpcFrame, PREFIX};
-use super::ids::{CallNumber, HashCallNumber};
+use super::ids::CallNumber;
 use crate::rpc::SendNotifier;
 
 /// The limit on a batch, unless a single message is larger. Without batching, h2 would flush each message separately.
@@ -38,8 +39,20 @@ pub(super) struct SendBuffer {
     notifiers: VecDeque<(u64, SendNotifier)>,
     /// The number of messages removed so far, which is the absolute index of the first message.
     removed: u64,
-    /// The cancelled calls. Their messages are removed lazily.
-    cancelled: HashSet<CallNumber, HashCallNumber>,
+    /// The deadlines of replies, each with the absolute index of its message.
+    deadlines: VecDeque<(u64, Instant)>,
+    /// The cancelled calls, whose messages are removed lazily. A cancellation applies only below the absolute index stored
+    /// with it, because a peer may reuse the number.
+    cancelled: HashMap<CallNumber, u64>,
+}
+
+/// A message removed from a [`SendBuffer`].
+struct Popped {
+    bytes: Bytes,
+    number: Option<CallNumber>,
+    notifier: Option<SendNotifier>,
+    deadline: Option<Instant>,
+    is_cancelled: bool,
 }
 
 /// Messages that are sent together.
@@ -60,7 +73,8 @@ impl SendBuffer {
             numbers: VecDeque::new(),
             notifiers: VecDeque::new(),
             removed: 0,
-            cancelled: HashSet::default(),
+            deadlines: VecDeque::new(),
+            cancelled: HashMap::new(),
         }
     }
 
@@ -84,6 +98,31 @@ impl SendBuffer {
         self.add(frame.as_slice(), || frame.share(), number, notifier);
     }
 
+    /// Returns whether a new message would have to wait for at least one full batch.
+    #[inline]
+    pub(super) fn is_backed_up(&self) -> bool {
+        self.bytes >= MAX_BATCH_BYTES
+    }
+
+    /// Drops the next message that is pushed, if it is still queued at `deadline`.
+    pub(super) fn expire_next_at(&mut self, deadline: Instant) {
+        self.deadlines.push_back((self.next_index(), deadline));
+    }
+
+    /// Returns the absolute index of the next message that is pushed.
+    fn next_index(&self) -> u64 {
+        self.removed + self.numbers.len() as u64
+    }
+
+    /// Appends a message from another buffer.
+    fn requeue(&mut self, message: Popped) {
+        if let Some(deadline) = message.deadline {
+            self.expire_next_at(deadline);
+        }
+        let bytes = &message.bytes;
+        self.add(bytes, || bytes.clone(), message.number, message.notifier);
+    }
+
     /// Appends a message. A small one is copied from `bytes`, and a large one is obtained from `share`.
     #[inline]
     fn add(
@@ -94,8 +133,7 @@ impl SendBuffer {
         notifier: Option<SendNotifier>,
     ) {
         if let Some(notifier) = notifier {
-            let before = self.removed + self.numbers.len() as u64;
-            self.notifiers.push_back((before, notifier));
+            self.notifiers.push_back((self.next_index(), notifier));
         }
         self.numbers.push_back(number);
         self.bytes += bytes.len();
@@ -120,7 +158,11 @@ impl SendBuffer {
     /// Moves the next messages into `batch`, skipping cancelled and expired ones.
     #[inline]
     pub(super) fn take(&mut self, batch: &mut Batch) {
-        if self.bytes <= MAX_BATCH_BYTES && self.cancelled.is_empty() && self.notifiers.is_empty() {
+        if self.bytes <= MAX_BATCH_BYTES
+            && self.cancelled.is_empty()
+            && self.notifiers.is_empty()
+            && (self.deadlines.is_empty() || self.clear_unexpired_deadlines())
+        {
             self.finish_chunk();
             batch.chunks.extend(self.chunks.drain(..));
             self.removed += self.numbers.len() as u64;
@@ -132,8 +174,19 @@ impl SendBuffer {
         if self.numbers.is_empty() {
             self.cancelled.clear();
             self.numbers.shrink_to(MAX_RETAINED_ENTRIES);
+            self.deadlines.shrink_to(MAX_RETAINED_ENTRIES);
             self.notifiers.shrink_to(MAX_RETAINED_ENTRIES);
         }
+    }
+
+    /// Forgets all deadlines and returns `true`, unless one of them has passed.
+    fn clear_unexpired_deadlines(&mut self) -> bool {
+        let now = Instant::now();
+        let is_on_time = self.deadlines.iter().all(|&(_, deadline)| now < deadline);
+        if is_on_time {
+            self.deadlines.clear();
+        }
+        is_on_time
     }
 
     /// The slow path of [`take`](Self::take), which inspects each message.
@@ -141,13 +194,19 @@ impl SendBuffer {
         let mut bytes = 0;
         while let Some(len) = self.next_len()
             && (bytes == 0 || bytes + len <= MAX_BATCH_BYTES)
-            && let Some((message, number, notifier)) = self.pop()
+            && let Some(message) = self.pop()
         {
             bytes += len;
-            let is_late = notifier.as_ref().is_some_and(SendNotifier::is_expired);
-            if !is_late && !self.is_cancelled(number) {
-                batch.chunks.push(message);
-                batch.notifiers.extend(notifier);
+            let is_expired = message
+                .notifier
+                .as_ref()
+                .is_some_and(SendNotifier::is_expired)
+                || message
+                    .deadline
+                    .is_some_and(|deadline| deadline <= Instant::now());
+            if !is_expired && !message.is_cancelled {
+                batch.chunks.push(message.bytes);
+                batch.notifiers.extend(message.notifier);
             }
         }
     }
@@ -163,33 +222,31 @@ impl SendBuffer {
     }
 
     /// Removes the first message.
-    fn pop(&mut self) -> Option<(Bytes, Option<CallNumber>, Option<SendNotifier>)> {
+    fn pop(&mut self) -> Option<Popped> {
         let len = self.next_len()?;
         let chunk = self.chunks.front_mut()?;
-        let message = chunk.split_to(len);
+        let bytes = chunk.split_to(len);
         if chunk.is_empty() {
             self.chunks.pop_front();
         }
         self.bytes -= len;
-        let removed = self.removed;
+        let index = self.removed;
         self.removed += 1;
-        let has_notifier = self
-            .notifiers
-            .front()
-            .is_some_and(|(before, _)| *before == removed);
-        let notifier = has_notifier.then(|| self.notifiers.pop_front()).flatten();
         let number = self.numbers.pop_front().flatten();
-        Some((message, number, notifier.map(|(_, notifier)| notifier)))
+        let cancelled_below = number.and_then(|number| self.cancelled.get(&number));
+        Some(Popped {
+            bytes,
+            number,
+            notifier: pop_at(&mut self.notifiers, index),
+            deadline: pop_at(&mut self.deadlines, index),
+            is_cancelled: cancelled_below.is_some_and(|&end| index < end),
+        })
     }
 
-    fn is_cancelled(&self, number: Option<CallNumber>) -> bool {
-        number.is_some_and(|number| self.cancelled.contains(&number))
-    }
-
-    /// Cancels the message with this number, if it is still queued.
+    /// Cancels the queued messages with this number.
     pub(super) fn cancel(&mut self, number: CallNumber) {
         if !self.numbers.is_empty() {
-            self.cancelled.insert(number);
+            self.cancelled.insert(number, self.next_index());
             // Bounds the set: most of these numbers may belong to messages that have been sent.
             if self.cancelled.len() > self.numbers.len() {
                 self.purge();
@@ -206,9 +263,9 @@ impl SendBuffer {
 
     fn purge(&mut self) {
         let mut before = std::mem::replace(self, Self::new());
-        while let Some((message, number, notifier)) = before.pop() {
-            if !before.is_cancelled(number) {
-                self.add(&message, || message.clone(), number, notifier);
+        while let Some(message) = before.pop() {
+            if !message.is_cancelled {
+                self.requeue(message);
             }
         }
     }
@@ -216,14 +273,14 @@ impl SendBuffer {
     /// Removes and returns the control messages, which are those without a number.
     pub(super) fn split_off_control(&mut self) -> Self {
         let (mut before, mut control) = (std::mem::replace(self, Self::new()), Self::new());
-        while let Some((message, number, notifier)) = before.pop() {
-            let target = if number.is_some() {
-                &mut *self
+        while let Some(message) = before.pop() {
+            if message.number.is_some() {
+                self.requeue(message);
             } else {
-                &mut control
-            };
-            target.add(&message, || message.clone(), number, notifier);
+                control.requeue(message);
+            }
         }
+        // Indices have only decreased, so the cancellations still apply.
         self.cancelled = before.cancelled;
         control
     }
@@ -238,6 +295,12 @@ impl SendBuffer {
         let all = std::mem::replace(self, Self::new());
         all.notifiers.into_iter().map(|(_, it)| it).collect()
     }
+}
+
+/// Removes the first value of `values` if it belongs to the message at `index`.
+fn pop_at<T>(values: &mut VecDeque<(u64, T)>, index: u64) -> Option<T> {
+    values.front().filter(|(at, _)| *at == index)?;
+    values.pop_front().map(|(_, value)| value)
 }
 
 impl Batch {

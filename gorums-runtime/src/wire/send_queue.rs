@@ -27,6 +27,16 @@ pub(crate) trait BatchSource: Debug + Send + Sync {
     ) -> Poll<bool>;
 }
 
+/// The call that a queued reply belongs to. The default is for messages that must not be dropped.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ReplyTo {
+    pub(crate) number: Option<CallNumber>,
+    /// The time at which the caller stops waiting.
+    pub(crate) deadline: Option<Instant>,
+    /// Whether the call has a stream of replies.
+    pub(crate) is_streamed: bool,
+}
+
 /// The outgoing messages of one stream, in send order.
 #[derive(Debug)]
 #[repr(align(128))]
@@ -62,7 +72,8 @@ impl Queue {
 
     /// Queues the reply of an admitted call, even beyond the queue's capacity. Returns `false` and drops the reply if
     /// it exceeds the peer's budget.
-    pub(crate) fn push_reply(&self, frame: &GrpcFrame) -> bool {
+    #[inline]
+    pub(crate) fn push_reply(&self, frame: &GrpcFrame, call: ReplyTo) -> bool {
         let mut state = self.state.lock();
         let (bytes, alone) = (frame.as_slice().len(), state.len() == 0);
         let has_room = match &self.backpressure {
@@ -73,10 +84,23 @@ impl Queue {
             None => true,
         };
         if has_room {
-            state.push(frame, None, None);
+            state.push_reply(frame, call);
         }
         wake_writer(state);
         has_room
+    }
+
+    /// Drops the queued replies of a cancelled call.
+    pub(crate) fn cancel_replies(&self, number: CallNumber) {
+        let mut state = self.state.lock();
+        let before = state.len();
+        state.buffer.cancel(number);
+        state.buffer.reclaim();
+        if state.len() < before {
+            state.report_usage();
+            drop(state);
+            self.capacity_freed.notify_waiters();
+        }
     }
 
     /// Polls for capacity for the replies of further calls. An empty queue always has capacity, even if other streams
@@ -105,7 +129,7 @@ impl Queue {
 
     /// Queues a message. Returns `false` and drops it if the queue is full.
     pub(crate) fn push(&self, frame: &GrpcFrame) -> bool {
-        self.push_within(self.capacity, frame)
+        self.push_within(self.capacity, frame, ReplyTo::default())
     }
 
     /// Adds a control message, which may exceed the queue's capacity; see [`QueueState::push_control`].
@@ -114,7 +138,7 @@ impl Queue {
     }
 
     /// Queues a message once the queue is at most a quarter full, which leaves capacity for senders that cannot wait.
-    pub(crate) async fn push_with_backpressure(&self, mut frame: GrpcFrame) {
+    pub(crate) async fn push_with_backpressure(&self, mut frame: GrpcFrame, call: ReplyTo) {
         let Capacity { messages, bytes } = self.capacity;
         let quarter = Capacity {
             messages: messages.div_ceil(4),
@@ -122,7 +146,7 @@ impl Queue {
         };
         loop {
             let capacity_freed = self.capacity_freed.notified();
-            if self.push_within(quarter, &frame) {
+            if self.push_within(quarter, &frame, call) {
                 return;
             }
             frame = frame.shrink();
@@ -130,11 +154,11 @@ impl Queue {
         }
     }
 
-    fn push_within(&self, capacity: Capacity, frame: &GrpcFrame) -> bool {
+    fn push_within(&self, capacity: Capacity, frame: &GrpcFrame, call: ReplyTo) -> bool {
         let mut state = self.state.lock();
         let has_room = state.ensure_capacity(capacity, frame.as_slice().len());
         if has_room {
-            state.push(frame, None, None);
+            state.push_reply(frame, call);
         }
         wake_writer(state);
         has_room
@@ -326,6 +350,7 @@ impl QueueState {
             return true;
         }
         self.buffer.reclaim();
+        self.report_usage();
         self.has_capacity(capacity, bytes)
     }
 
@@ -352,6 +377,19 @@ impl QueueState {
     ) {
         self.buffer.push(frame, number, notifier);
         self.report_usage();
+    }
+
+    /// Queues a reply that is dropped if its call is cancelled or expires first.
+    #[inline]
+    fn push_reply(&mut self, frame: &GrpcFrame, call: ReplyTo) {
+        // A reply near the front is not worth tracking. Streamed replies are always tracked, so that none is sent after an
+        // earlier one was dropped.
+        if let Some(deadline) = call.deadline
+            && (call.is_streamed || self.buffer.is_backed_up())
+        {
+            self.buffer.expire_next_at(deadline);
+        }
+        self.push(frame, call.number, None);
     }
 
     /// Queues a small control message, such as a cancellation, and wakes the writer. The message is dropped only if the
@@ -484,5 +522,54 @@ mod tests {
         assert!(queue.fail(&broken));
         let dropped = sent.try_recv().expect("it is signed");
         assert_eq!(dropped.expect_err("it is dropped").message(), "broken");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn exactly_the_cancelled_and_expired_replies_are_dropped() {
+        use std::time::Duration;
+
+        for seed in 0..100 {
+            let mut rng = fastrand::Rng::with_seed(seed);
+            let budget = Arc::new(ByteBudget::new(usize::MAX, 1));
+            let queue = Queue::for_replies(
+                Capacity {
+                    messages: 8,
+                    bytes: 1 << 20,
+                },
+                budget,
+            );
+            for _round in 0..3 {
+                let mut expected = Vec::new();
+                for step in 0..rng.u8(..60) {
+                    // Few numbers, so that cancelled ones are reused.
+                    let number = CallNumber::call(rng.u64(..12));
+                    if rng.u8(..4) == 0 {
+                        queue.cancel_replies(number);
+                        expected.retain(|(other, _)| *other != number);
+                        continue;
+                    }
+                    let timeout = rng.choice([None, Some(1), Some(3)]).flatten();
+                    let call = ReplyTo {
+                        number: Some(number),
+                        deadline: timeout.map(|secs| Instant::now() + Duration::from_secs(secs)),
+                        is_streamed: true,
+                    };
+                    let frame = GrpcFrame::received(&vec![step; 1 << rng.u8(..16)]);
+                    assert!(queue.push_reply(&frame, call));
+                    if timeout != Some(1) {
+                        expected.push((number, frame));
+                    }
+                }
+                tokio::time::advance(Duration::from_secs(2)).await;
+                let (mut sent, mut batch) = (Vec::new(), Batch::default());
+                while queue.state.lock().len() > 0 {
+                    std::future::poll_fn(|cx| queue.poll_take(queue.stream(), &mut batch, cx))
+                        .await;
+                    sent.extend_from_slice(&batch.send());
+                }
+                let expected: Vec<_> = expected.iter().map(|(_, it)| it.as_slice()).collect();
+                assert!(sent == expected.concat(), "seed {seed}");
+            }
+        }
     }
 }

@@ -16,10 +16,12 @@ use super::run::{guarded, panicked};
 use super::shared::ServerShared;
 use super::time_limit::HandlerTimeout;
 use crate::rpc::status::{sendable, shortened};
-use crate::rpc::{AnyMessage, MessageSize, MethodDescriptor};
+use crate::rpc::{AnyMessage, Deadline, MessageSize, MethodDescriptor};
 use crate::server::limits::{QuotaGuard, Reservation};
 use crate::util::{Mutex, catch_panic, debug_fields};
-use crate::wire::{ByteBudget, END, GrpcFrame, MessageHeader, MethodName, Queue, RpcStatus};
+use crate::wire::{
+    ByteBudget, CallNumber, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyTo, RpcStatus,
+};
 
 /// The sender for the replies of a method that `returns (stream ...)`.
 ///
@@ -114,7 +116,7 @@ impl<T: Message> ReplySink<T> {
                     })?;
                 tokio::select! {
                     biased;
-                    () = queue.push_with_backpressure(frame) => Ok(()),
+                    () = queue.push_with_backpressure(frame, encoder.reply_to()) => Ok(()),
                     () = context.cancelled() => Err(cancelled()),
                 }
             }
@@ -219,6 +221,8 @@ impl Drop for ReplyStream {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReplyEncoder {
     pub(crate) number: u64,
+    /// The caller's deadline, without the handler timeout.
+    pub(crate) deadline: Deadline,
     pub(crate) method: &'static MethodDescriptor,
     pub(crate) max_message_size: MessageSize,
     /// Whether the client supports the protocol extensions.
@@ -226,6 +230,19 @@ pub(crate) struct ReplyEncoder {
 }
 
 impl ReplyEncoder {
+    /// Returns the details that the queue needs to drop this call's replies.
+    #[inline]
+    pub(crate) fn reply_to(&self) -> ReplyTo {
+        let number = CallNumber::received(self.number);
+        // The client reports the failure of a one-way call whenever it arrives.
+        let is_two_way = || number.and_then(CallNumber::one_way_index).is_none();
+        ReplyTo {
+            number,
+            deadline: self.deadline.instant().filter(|_| is_two_way()),
+            is_streamed: self.method.streams_replies(),
+        }
+    }
+
     /// Encodes `reply` into `frame` and checks its size.
     #[inline]
     pub(crate) fn reply(self, reply: &impl Message, frame: &mut GrpcFrame) -> Result<(), Status> {
@@ -257,7 +274,7 @@ impl ReplyEncoder {
     #[cold]
     pub(crate) fn refuse(self, status: &Status, queue: &Queue) -> Result<(), Status> {
         let failure = self.failure(status);
-        failure.map_or(Ok(()), |frame| reply(queue, &frame))
+        failure.map_or(Ok(()), |frame| reply(queue, &frame, self.reply_to()))
     }
 
     /// Encodes the end-of-stream marker. Returns `None` if the client does not support it.
@@ -301,8 +318,9 @@ pub(crate) fn failure(
 }
 
 /// Enqueues a reply without waiting. Fails if the client's reply budget is exhausted.
-pub(crate) fn reply(queue: &Queue, frame: &GrpcFrame) -> Result<(), Status> {
-    if queue.push_reply(frame) {
+#[inline]
+pub(crate) fn reply(queue: &Queue, frame: &GrpcFrame, call: ReplyTo) -> Result<(), Status> {
+    if queue.push_reply(frame, call) {
         Ok(())
     } else {
         Err(reply_budget_exceeded())

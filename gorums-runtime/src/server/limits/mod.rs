@@ -113,6 +113,9 @@ impl StreamLimits {
 
     /// Limits the number and total size of the replies queued on one stream. At the limit, no new handler starts, and
     /// server-streaming handlers wait. Running handlers can still send a reply of any size. The minimum for each is 1.
+    ///
+    /// The server keeps reading requests into the [backlog](Self::backlog) meanwhile, so that it sees cancellations. It drops
+    /// the queued replies of cancelled and expired calls.
     pub fn replies(mut self, replies: usize, bytes: usize) -> Self {
         self.replies = replies.max(1);
         self.reply_bytes = bytes.max(1);

@@ -232,7 +232,7 @@ where
                 && let Some(frame) = encoder.failure(&status)
             {
                 // Small messages are exempt from the reply budget.
-                let _ = limit.queue.push_reply(&frame);
+                let _ = limit.queue.push_reply(&frame, encoder.reply_to());
             }
         }
         Poll::Pending

@@ -52,6 +52,11 @@ pub(super) struct Scheduler {
     pub(super) closed: bool,
     /// Whether new requests are rejected. The stream is still read, for cancellations and replies to reverse calls.
     pub(super) is_rejecting: bool,
+    /// Whether the reply queue was full at the last check. Requests wait in the backlog meanwhile.
+    is_queue_full: bool,
+    /// Whether a request was rejected while the reply queue was full. Reading pauses then, because rejections bypass the
+    /// backlog and would grow the queue without bound.
+    is_read_paused: bool,
     pub(super) burst: HandlerBurst,
     /// The backlog length last reported to the metrics.
     pub(super) reported_backlog: usize,
@@ -84,7 +89,8 @@ impl RunningHandler {
         if answer.as_slice().is_empty() || self.context.is_abandoned() {
             return Ok(());
         }
-        reply(queue, answer).or_else(|status| self.encoder.refuse(&status, queue))
+        reply(queue, answer, self.encoder.reply_to())
+            .or_else(|status| self.encoder.refuse(&status, queue))
     }
 }
 
@@ -198,10 +204,30 @@ impl Scheduler {
         Some((running.encoder.number, running.context.method(), limit))
     }
 
+    /// Checks the capacity of the reply queue. If it is full, the task is woken when that changes.
+    #[inline]
+    pub(super) fn check_capacity(&mut self, queue: &Queue, cx: &mut task::Context<'_>) {
+        self.is_queue_full = queue.poll_capacity(cx).is_pending();
+        self.is_read_paused &= self.is_queue_full;
+    }
+
+    /// Records that a request was rejected without passing through the backlog.
+    pub(super) fn record_rejection(&mut self) {
+        self.is_read_paused = self.is_queue_full;
+    }
+
+    /// Returns whether to read another message. A full reply queue does not prevent this, because the message may be a
+    /// cancellation that frees it.
+    #[inline]
+    pub(super) fn can_read(&mut self) -> bool {
+        !self.closed && !self.is_read_paused && self.backlog.ensure_capacity()
+    }
+
     /// Returns whether another handler may start.
     #[inline]
     pub(super) fn can_start(&self) -> bool {
         self.current.is_none()
+            && !self.is_queue_full
             && self.pending_ordering.is_none()
             && self.running < self.backlog.max_handlers()
     }

@@ -23,7 +23,7 @@ use crate::server::request::panicked_before_handler;
 use crate::util::{Panicked, PollOnWake};
 use crate::wire::{
     BLOCKED_NOTICE, CANCEL, CallNumber, FLUSH, FLUSH_NAME, FOLLOWS, FROM_SERVER, MessageHeader,
-    MessageReader, MethodName, Payload, Queue, Received, StreamMessage,
+    MessageReader, MethodName, Payload, Queue, Received, ReplyTo, StreamMessage,
 };
 
 /// Max steps before the session yields to other tasks. Most requests take two.
@@ -176,7 +176,7 @@ impl Session {
         };
         // The notice is best effort.
         if let Ok(frame) = head.encode_empty() {
-            let _ = self.queue.push_reply(&frame);
+            let _ = self.queue.push_reply(&frame, ReplyTo::default());
         }
     }
 
@@ -240,14 +240,10 @@ impl Session {
         for _ in 0..MAX_STEPS {
             if let Poll::Ready(outcome) = scheduler.poll_handlers(&self.queue, cx) {
                 outcome?;
-            } else if self.queue.poll_capacity(cx).is_pending() {
-                // Backpressure: a client that does not read its replies cannot start more handlers.
-                return if scheduler.is_done() {
-                    Poll::Ready(Ok(Pause::Done))
-                } else {
-                    Poll::Pending
-                };
-            } else if scheduler.can_start()
+                continue;
+            }
+            scheduler.check_capacity(&self.queue, cx);
+            if scheduler.can_start()
                 && let Some(queued) = scheduler.backlog.pop()
             {
                 let payload = Payload::whole(&queued.payload);
@@ -256,7 +252,7 @@ impl Session {
                 self.start(queued.request, payload, scheduler)?;
             } else if scheduler.is_done() {
                 return Poll::Ready(Ok(Pause::Done));
-            } else if scheduler.closed || !scheduler.backlog.ensure_capacity() {
+            } else if !scheduler.can_read() {
                 scheduler.release_ordering();
                 return Poll::Pending;
             } else if let (received_at, Some(received)) = (requests.received_at(), requests.next()?)
@@ -296,7 +292,10 @@ impl Session {
     ) -> Result<(), Status> {
         match received {
             Received::Message(message) if self.is_control(&message, CANCEL) => {
-                scheduler.cancel(message.number())
+                scheduler.cancel(message.number());
+                if let Some(number) = CallNumber::received(message.number()) {
+                    self.queue.cancel_replies(number);
+                }
             }
             Received::Message(message) if self.is_reply(&message) => {
                 // Without a client node, the server has made no calls, so the reply is ignored.
@@ -317,8 +316,7 @@ impl Session {
             }
             Received::TooLarge(request, bytes) => {
                 let status = self.shared.max_message_size.exceeded("request", bytes);
-                let method = MethodName::Received(request.method());
-                self.fail(request.number(), method, &status)?;
+                self.reject(&request, &status, scheduler)?;
             }
             Received::Malformed(error) => {
                 let text = format!("a message of the stream does not decode: {error}");
@@ -347,14 +345,10 @@ impl Session {
     ) -> Result<(), Status> {
         let name = message.method();
         if scheduler.is_rejecting {
-            return self.fail(
-                message.number(),
-                MethodName::Received(name),
-                &self.rejection(),
-            );
+            return self.reject(&message, &self.rejection(), scheduler);
         }
         if let Some(excess) = message.excess() {
-            return self.fail(message.number(), MethodName::Received(name), &excess);
+            return self.reject(&message, &excess, scheduler);
         }
         // Most requests call the same method as the one before.
         let method = self.methods.index(name, scheduler.last_method);
@@ -399,6 +393,7 @@ impl Session {
         } = self.methods.at(request.method);
         let encoder = ReplyEncoder {
             number: request.number,
+            deadline: request.deadline,
             method,
             max_message_size: self.shared.max_message_size,
             extended: self.extended,
@@ -411,7 +406,7 @@ impl Session {
                     method: Some(MethodName::Descriptor(&FLUSH)),
                     ..MessageHeader::default()
                 };
-                return reply(&self.queue, &head.encode_empty()?);
+                return reply(&self.queue, &head.encode_empty()?, ReplyTo::default());
             }
             self.shared.meter.refuse_unknown();
         } else if let Err(status) = self.shared.max_message_size.check("request", size) {
@@ -439,8 +434,28 @@ impl Session {
         started.or_else(|it| encoder.refuse(&panicked_before_handler(method, &it), &self.queue))
     }
 
+    /// Rejects a request on arrival, ahead of those in the backlog.
+    #[cold]
+    fn reject(
+        &self,
+        request: &StreamMessage<'_>,
+        status: &Status,
+        scheduler: &mut Scheduler,
+    ) -> Result<(), Status> {
+        scheduler.record_rejection();
+        self.fail(
+            request.number(),
+            MethodName::Received(request.method()),
+            status,
+        )
+    }
+
     /// Answers a request with an error.
     fn fail(&self, number: u64, method: MethodName<'_>, status: &Status) -> Result<(), Status> {
-        reply(&self.queue, &failure(number, method, status)?)
+        reply(
+            &self.queue,
+            &failure(number, method, status)?,
+            ReplyTo::default(),
+        )
     }
 }
