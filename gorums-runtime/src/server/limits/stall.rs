@@ -33,6 +33,12 @@ pub(crate) trait ResponseSource: Send + 'static {
     /// messages never interleave.
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame;
 
+    /// Returns whether the source follows large data with a small message, when idle and before the trailers. That message
+    /// reveals a stall just as a separate last byte would, so the client can receive the data in one piece.
+    fn probes_client(&self) -> bool {
+        false
+    }
+
     /// Drops all unsent data. The next frame must be the trailers, because a message may have been cut off.
     fn abort(&mut self, status: Status);
 }
@@ -103,8 +109,10 @@ impl<S: ResponseSource> State<S> {
             return self.copy_chunk();
         }
         // HTTP/2 may hold a buffer of this size, so no copy is needed.
-        self.unsent = data.split_off(data.len() - 1);
-        self.reservation.set(self.unsent.len());
+        if !self.source.probes_client() {
+            self.unsent = data.split_off(data.len() - 1);
+            self.reservation.set(self.unsent.len());
+        }
         data
     }
 

@@ -11,7 +11,9 @@ use tonic::Status;
 
 use super::keepalive::KeepAlive;
 use crate::net::io::MAX_FRAME_BYTES;
-use crate::server::limits::{PolledFrame, QuotaGuard, ResponseSource, trailers};
+use crate::server::limits::{
+    MAX_UNCHUNKED_BYTES, PolledFrame, QuotaGuard, ResponseSource, trailers,
+};
 use crate::wire::{InterleavedBody, MessageSource, Queue, WholeMessages};
 
 /// The transport's end of a session: its replies and the server's reverse calls. Dropping it aborts the session.
@@ -45,12 +47,16 @@ impl Drop for Outgoing {
 pub(super) struct StreamResponse {
     outgoing: Outgoing,
     keep_alive: Option<KeepAlive>,
+    /// Whether the last data was large, so that a keepalive must precede the trailers. Otherwise the stream would stop
+    /// counting against the client's limits while HTTP/2 still holds that data.
+    needs_probe: bool,
     state: State,
 }
 
 enum State {
     Open,
-    Aborted,
+    /// Only the trailers remain.
+    Ending,
     Ended,
 }
 
@@ -59,19 +65,31 @@ impl StreamResponse {
         Self {
             outgoing,
             keep_alive,
+            needs_probe: false,
             state: State::Open,
         }
     }
 
     fn poll_data(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        let messages = self.outgoing.poll_messages(cx);
-        if let Some(keep_alive) = &mut self.keep_alive {
-            if messages.is_pending() {
-                return keep_alive.poll_message(cx).map(Some);
+        let data = self
+            .outgoing
+            .poll_messages(cx)
+            .map(|it| it.map(WholeMessages::into_bytes));
+        let Some(keep_alive) = &mut self.keep_alive else {
+            return data;
+        };
+        let data = match data {
+            Poll::Ready(Some(data)) => data,
+            Poll::Ready(None) if self.needs_probe => {
+                self.state = State::Ending;
+                keep_alive.message()
             }
-            keep_alive.record_sent();
-        }
-        Poll::Ready(ready!(messages).map(WholeMessages::into_bytes))
+            Poll::Ready(None) => return Poll::Ready(None),
+            Poll::Pending => ready!(keep_alive.poll_message(cx)),
+        };
+        keep_alive.record_sent();
+        self.needs_probe = data.len() > MAX_UNCHUNKED_BYTES;
+        Poll::Ready(Some(data))
     }
 }
 
@@ -81,7 +99,7 @@ impl ResponseSource for StreamResponse {
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
         let data = match self.state {
             State::Open => ready!(self.poll_data(cx)),
-            State::Aborted => None,
+            State::Ending => None,
             State::Ended => return Poll::Ready(None),
         };
         let frame = data.map(Frame::data).unwrap_or_else(|| {
@@ -91,9 +109,13 @@ impl ResponseSource for StreamResponse {
         Poll::Ready(Some(Ok(frame)))
     }
 
+    fn probes_client(&self) -> bool {
+        self.keep_alive.is_some()
+    }
+
     fn abort(&mut self, status: Status) {
         if let State::Open = self.state {
-            self.state = State::Aborted;
+            self.state = State::Ending;
             let status = self.outgoing.error.get_or_init(|| status);
             self.outgoing.queue.fail(status);
             self.outgoing.ended.cancel();
