@@ -544,7 +544,7 @@ async fn failed_handshakes_are_reported_with_address_and_remedy() {
         (
             &encrypted,
             Some(outdated.expect("valid")),
-            "the client's certificate expired at Jan  1 00:00:00 2001 +00:00",
+            "the client's certificate expired at 2001-01-01T00:00:00Z",
         ),
         (
             &encrypted,

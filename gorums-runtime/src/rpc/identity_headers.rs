@@ -4,6 +4,7 @@ use http::{HeaderMap, HeaderValue};
 use tonic::Status;
 
 use super::id::NodeId;
+use crate::util::parse_decimal;
 
 /// The header that carries the sender's node id.
 const NODE_ID: &str = "gorums-node-id";
@@ -103,10 +104,7 @@ pub(crate) fn claimed_id(headers: &HeaderMap) -> Result<Option<u32>, Status> {
     let Some(value) = headers.get(NODE_ID) else {
         return Ok(None);
     };
-    let text = value.to_str().unwrap_or("not ASCII");
-    // Rust's parser would accept a leading `+`.
-    let is_decimal = text.bytes().all(|byte| byte.is_ascii_digit());
-    let id = is_decimal.then(|| text.parse().ok()).flatten();
+    let id = value.to_str().ok().and_then(parse_decimal);
     id.map(Some).ok_or_else(|| {
         Status::invalid_argument(format!(
             "the header {NODE_ID} is {:?}; send a 32-bit decimal number, or omit the header",

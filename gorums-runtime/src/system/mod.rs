@@ -18,6 +18,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::AbortOnDrop;
 
 #[cfg(feature = "_tls-any")]
 use self::tls::SystemTls;
@@ -34,7 +35,7 @@ use crate::server::accept::Incoming;
 use crate::server::peer::{Clients, Members};
 use crate::server::service::Servable;
 use crate::server::{Server, ServerError, ended};
-use crate::util::{AbortOnDrop, Mutex, debug_fields};
+use crate::util::{Mutex, debug_fields};
 
 /// One member of a cluster whose members call each other. It combines a [`Manager`] and a [`Server`] with a shared
 /// member list.
@@ -351,7 +352,7 @@ impl RunningSystem {
     ) -> Self {
         let stop = CancellationToken::new();
         let logger = tokio::spawn(log_peer_events(own, manager.connectivity().events()));
-        let logger = AbortOnDrop(logger.abort_handle());
+        let logger = AbortOnDrop::new(logger.abort_handle());
         let (stopped, closing, calls) = (stop.clone(), manager.clone(), reverse.clone());
         let serving = async move {
             let grace = server.grace;

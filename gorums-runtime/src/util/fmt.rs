@@ -1,4 +1,4 @@
-//! Helpers for `Debug` output and for truncating text from peers.
+//! Helpers for formatting, truncating and parsing text.
 
 /// Implements `Debug` as `Display`, so that an error returned from `main` prints its message and remedy.
 macro_rules! debug_is_text {
@@ -72,6 +72,12 @@ pub(crate) use debug_fields;
 /// Returns the part of metadata that `Debug` may show: its keys. Values may be secrets.
 pub(crate) fn metadata_keys(metadata: &http::HeaderMap) -> Vec<&http::HeaderName> {
     metadata.keys().collect()
+}
+
+/// Parses an integer that consists only of decimal digits. `str::parse` would also accept a leading `+`.
+pub(crate) fn parse_decimal<T: std::str::FromStr>(text: &str) -> Option<T> {
+    let is_decimal = text.bytes().all(|byte| byte.is_ascii_digit());
+    text.parse().ok().filter(|_| is_decimal)
 }
 
 #[cfg(test)]

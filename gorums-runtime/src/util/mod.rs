@@ -1,6 +1,7 @@
 //! Locks, panic handling, formatting and task groups.
 
 mod duration;
+mod flag;
 mod fmt;
 mod panic;
 mod poll_on_wake;
@@ -8,10 +9,13 @@ mod sync;
 mod task;
 
 pub(crate) use duration::{MAX_TIMER, timer_or};
+pub(crate) use flag::Flag;
 #[cfg(test)]
 pub(crate) use fmt::MAX_DECODE_ERROR_BYTES;
-pub(crate) use fmt::{debug_fields, debug_is_text, decode_error, metadata_keys, truncate};
+pub(crate) use fmt::{
+    debug_fields, debug_is_text, decode_error, metadata_keys, parse_decimal, truncate,
+};
 pub(crate) use panic::{Panicked, catch_panic, catch_panic_async};
 pub(crate) use poll_on_wake::PollOnWake;
 pub(crate) use sync::{Mutex, RwLock};
-pub(crate) use task::{AbortOnDrop, RuntimeWatch, TaskGuard, Tasks};
+pub(crate) use task::{RuntimeWatch, TaskGuard, Tasks};

@@ -134,14 +134,6 @@ impl hyper::rt::Executor<BoxFuture<'static, ()>> for Tasks {
         self.spawn_boxed(task);
     }
 }
-/// A task that nobody needs any more once this is dropped.
-pub(crate) struct AbortOnDrop(pub(crate) AbortHandle);
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
 
 /// The time for which a node's background tasks continue after its last handle is dropped.
 const DROP_GRACE_PERIOD: Duration = Duration::from_secs(2);

@@ -273,10 +273,10 @@ async fn expired_future_and_untrusted_server_certificates_are_diagnosed() {
     on_both(async |transport| {
         let authority = Authority::new();
         for (years, expected) in [
-            ([2000, 2001], "expired at Jan  1 00:00:00 2001 +00:00"),
+            ([2000, 2001], "expired at 2001-01-01T00:00:00Z"),
             (
                 [3000, 3001],
-                "is not valid before Jan  1 00:00:00 3000 +00:00",
+                "is not valid before 3000-01-01T00:00:00Z",
             ),
         ] {
             let (certificate, key) = authority.issue_between(years, &["localhost"]);

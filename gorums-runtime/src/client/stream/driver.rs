@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::Instant;
+use tokio_util::task::AbortOnDrop;
 use tonic::Status;
 
 use super::call_ids::{CallIds, Rejections};
@@ -25,7 +26,7 @@ use crate::net::dial::Backoff;
 use crate::observe::telemetry;
 use crate::rpc::status::bounded;
 use crate::rpc::{Deadline, NodeId, claimed_id};
-use crate::util::{AbortOnDrop, PollOnWake};
+use crate::util::PollOnWake;
 use crate::wire::{
     BLOCKED_NOTICE, CallNumber, Capacity, KEEP_ALIVE, QueueBody, ReverseBody, StreamMessage,
     StreamNumber,
@@ -250,7 +251,7 @@ impl Driver {
         reverse: Option<Arc<ReverseCalls>>,
     ) -> AbortOnDrop {
         let driver = Arc::clone(self);
-        AbortOnDrop(self.info.tasks.spawn(async move {
+        AbortOnDrop::new(self.info.tasks.spawn(async move {
             goaway.await;
             let next = driver.call_ids.streams().next();
             let needs_open = driver.state.lock().start_drain(stream, next);

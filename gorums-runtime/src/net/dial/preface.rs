@@ -1,19 +1,18 @@
-//! A connection that has completed the HTTP/2 preface, and the signal that aborts it.
+//! A connection that has completed the HTTP/2 preface.
 
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 
 use futures::FutureExt;
-use futures::task::AtomicWaker;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
 
 use crate::net::io::{BoxedConnection, BulkTransfer, GoAwayDetector, IoBudget};
 use crate::net::tls::TlsError;
+use crate::util::Flag;
 
 /// The HTTP/2 client preface. The server responds with a SETTINGS frame.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -35,7 +34,7 @@ pub(crate) struct PrefacedIo {
     preface_to_skip: usize,
     /// The bytes that were received before HTTP/2 took the connection over.
     unread: Vec<u8>,
-    given_up: Arc<GivenUp>,
+    abort: Arc<Flag>,
     budget: IoBudget,
     /// Set if the connection is dedicated to bulk transfers.
     bulk: Option<BulkTransfer>,
@@ -70,7 +69,7 @@ impl PrefacedIo {
                 connection,
                 preface_to_skip: PREFACE.len(),
                 unread: vec![SETTINGS_FIRST_BYTE],
-                given_up: Arc::default(),
+                abort: Arc::default(),
                 budget: IoBudget::default(),
                 bulk: None,
                 detector: GoAwayDetector::default(),
@@ -96,7 +95,7 @@ impl PrefacedIo {
                 None => break,
             }
         }
-        self.given_up.check().is_ok() && !GoAwayDetector::default().scan(&self.unread)
+        !self.abort.is_set() && !GoAwayDetector::default().scan(&self.unread)
     }
 
     /// Dedicates the connection to bulk transfers.
@@ -122,8 +121,8 @@ impl PrefacedIo {
     }
 
     /// Returns the signal that aborts the connection.
-    pub(super) fn given_up(&self) -> &Arc<GivenUp> {
-        &self.given_up
+    pub(super) fn abort_signal(&self) -> &Arc<Flag> {
+        &self.abort
     }
 
     /// Discards the part of `bytes` that repeats the preface, and returns its length.
@@ -140,7 +139,9 @@ impl AsyncRead for PrefacedIo {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.given_up.check()?;
+        if self.abort.is_set() {
+            return Poll::Ready(Err(aborted()));
+        }
         if !self.unread.is_empty() {
             let mut unread = std::mem::take(&mut self.unread);
             self.unread = unread.split_off(unread.len().min(buffer.remaining()));
@@ -153,8 +154,8 @@ impl AsyncRead for PrefacedIo {
         let bytes = &buffer.filled()[before..];
         self.budget.charge(cx, bytes.len());
         self.scan(bytes);
-        if read.is_pending() {
-            self.given_up.register(cx.waker())?;
+        if read.is_pending() && self.abort.poll_set(cx).is_ready() {
+            return Poll::Ready(Err(aborted()));
         }
         read
     }
@@ -219,34 +220,9 @@ fn closed() -> io::Error {
     io::Error::new(io::ErrorKind::ConnectionAborted, Closed)
 }
 
-/// Whether a connection is given up: it has not failed, but the node does not answer on it.
-#[derive(Debug, Default)]
-pub(super) struct GivenUp {
-    is_set: AtomicBool,
-    reader: AtomicWaker,
-}
-
-impl GivenUp {
-    pub(super) fn set(&self) {
-        self.is_set.store(true, Ordering::Release);
-        self.reader.wake();
-    }
-
-    /// Fails once the connection is given up.
-    pub(super) fn check(&self) -> io::Result<()> {
-        if self.is_set.load(Ordering::Acquire) {
-            Err(io::Error::new(
-                io::ErrorKind::TimedOut,
-                "the node does not answer on the connection",
-            ))
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Like [`check`](Self::check), and wakes `reader` when the connection is given up.
-    fn register(&self, reader: &Waker) -> io::Result<()> {
-        self.reader.register(reader);
-        self.check()
-    }
+fn aborted() -> io::Error {
+    io::Error::new(
+        io::ErrorKind::TimedOut,
+        "the node does not answer on the connection",
+    )
 }

@@ -8,13 +8,14 @@ use std::{fmt, io};
 
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
+use tokio_util::task::AbortOnDrop;
 
 use super::backoff::Backoff;
 use super::happy_eyeballs::{Dial, Established};
 use super::options::ConnectionOptions;
-use super::preface::{GivenUp, PrefacedIo};
+use super::preface::PrefacedIo;
 use crate::rpc::{NodeAddress, ProvedIdentity};
-use crate::util::{AbortOnDrop, Mutex, Tasks};
+use crate::util::{Flag, Mutex, Tasks};
 
 /// The age from which a connection is checked before its first use.
 const MAX_UNCHECKED_AGE: Duration = Duration::from_millis(50);
@@ -39,7 +40,7 @@ struct State {
     /// How the latest attempt has failed. `None` if it has not.
     failure: Option<Failure>,
     /// The address and abort signal of each open connection.
-    connections: Vec<(SocketAddr, Weak<GivenUp>)>,
+    connections: Vec<(SocketAddr, Weak<Flag>)>,
     /// The identity that the node proved on the latest connection.
     proved: ProvedIdentity,
     /// When the latest connection was established.
@@ -89,7 +90,7 @@ impl Reconnector {
     async fn attempt(&self) -> io::Result<Option<(PrefacedIo, Instant)>> {
         let (sender, outcome) = oneshot::channel();
         let attempts = self.clone();
-        let _attempt = AbortOnDrop(self.0.tasks.spawn(async move {
+        let _attempt = AbortOnDrop::new(self.0.tasks.spawn(async move {
             let outcome = attempts.0.dial.connect().await;
             let connection = outcome.map_err(|cause| attempts.fail(cause)).ok();
             let connection = connection.map(|established| attempts.succeed(established));
@@ -140,11 +141,8 @@ impl Reconnector {
     pub(crate) fn abort(&self) {
         self.0.dial.demote_last_address();
         let connections = std::mem::take(&mut self.0.state.lock().connections);
-        for given_up in connections
-            .iter()
-            .filter_map(|(_, given_up)| given_up.upgrade())
-        {
-            given_up.set();
+        for abort in connections.iter().filter_map(|(_, abort)| abort.upgrade()) {
+            abort.set();
         }
     }
 
@@ -155,13 +153,13 @@ impl Reconnector {
             return false;
         };
         let mut state = self.0.state.lock();
-        state.connections.retain(|(address, given_up)| {
-            let Some(given_up) = given_up.upgrade() else {
+        state.connections.retain(|(address, abort)| {
+            let Some(abort) = abort.upgrade() else {
                 return false;
             };
             let is_current = current.contains(address);
             if !is_current {
-                given_up.set();
+                abort.set();
             }
             is_current
         });
@@ -188,7 +186,7 @@ impl Reconnector {
             .retain(|(_, before)| before.strong_count() > 0);
         state
             .connections
-            .push((address, Arc::downgrade(connection.given_up())));
+            .push((address, Arc::downgrade(connection.abort_signal())));
         state.proved = proved;
         connection
     }

@@ -10,6 +10,7 @@ use super::credentials_error::CredentialsError;
 use super::date;
 use super::x509::{Certificate, Name};
 use crate::rpc::NodeId;
+use crate::util::parse_decimal;
 
 /// The prefix of a URI name that proves a node id.
 const NODE_URI_PREFIX: &str = "gorums://node/";
@@ -52,9 +53,9 @@ impl PeerCertificate {
         }
         let certificate: Certificate<'_> =
             asn1::parse_single(der).map_err(|error| malformed(&error))?;
-        let [not_before, not_after] = certificate
-            .validity()
-            .map(|date| date::time(date).ok_or_else(|| malformed(&"a date is out of range")));
+        let [not_before, not_after] = certificate.validity().map(|date| {
+            date::system_time(date).ok_or_else(|| malformed(&"a date is out of range"))
+        });
         let mut names = Self {
             der: CertificateDer::from(der.to_vec()),
             common_name: certificate.common_name().map(str::to_string),
@@ -124,9 +125,9 @@ impl PeerCertificate {
     pub(super) fn check_validity(&self) -> Result<(), CredentialsError> {
         let now = SystemTime::now();
         let why = if now > self.not_after {
-            format!("expired at {}", date::written(unix(self.not_after)))
+            format!("expired at {}", date::rfc3339(unix(self.not_after)))
         } else if now < self.not_before {
-            let from = date::written(unix(self.not_before));
+            let from = date::rfc3339(unix(self.not_before));
             format!("is not valid before {from}")
         } else {
             return Ok(());
@@ -136,11 +137,10 @@ impl PeerCertificate {
 
     /// Returns the id in the first URI of the form `gorums://node/<id>`, if any.
     pub fn node_id(&self) -> Option<NodeId> {
-        let mut ids = self.uris.iter().filter_map(|uri| {
-            let id = uri.strip_prefix(NODE_URI_PREFIX)?;
-            let is_decimal = id.bytes().all(|byte| byte.is_ascii_digit());
-            is_decimal.then(|| id.parse().ok()).flatten()
-        });
+        let mut ids = self
+            .uris
+            .iter()
+            .filter_map(|uri| parse_decimal(uri.strip_prefix(NODE_URI_PREFIX)?));
         ids.next().map(NodeId::new)
     }
 

@@ -116,11 +116,11 @@ fn describe_problem(problem: &CertificateError) -> String {
         }
         CertificateError::Expired => "has expired".to_owned(),
         CertificateError::ExpiredContext { not_after, .. } => {
-            format!("expired at {}", date::written(*not_after))
+            format!("expired at {}", date::rfc3339(*not_after))
         }
         CertificateError::NotValidYet => "is not valid yet".to_owned(),
         CertificateError::NotValidYetContext { not_before, .. } => {
-            format!("is not valid before {}", date::written(*not_before))
+            format!("is not valid before {}", date::rfc3339(*not_before))
         }
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
             "is not valid for this purpose (extended key usage)".to_owned()

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use futures::task::AtomicWaker;
 use http::Extensions;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -31,7 +30,7 @@ use crate::observe::telemetry;
 use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor, NodeId};
 use crate::server::peer::{CallbackNode, NonMember, Peer};
 use crate::server::request::RequestStream;
-use crate::util::{debug_fields, metadata_keys};
+use crate::util::{Flag, debug_fields, metadata_keys};
 use crate::wire::{RawMetadata, replace_entries};
 
 /// A running handler.
@@ -173,7 +172,7 @@ impl Context {
     /// calls `release`. Over plain gRPC, requests run concurrently, and `release` does nothing.
     pub fn release(&self) {
         if let Some(slot) = &self.state.slot {
-            slot.end();
+            slot.set();
             BlockingCall::release();
         }
     }
@@ -212,7 +211,7 @@ impl Context {
     /// Returns `Ready` once [`release`](Self::release) has been called.
     pub(crate) fn poll_released(&self, cx: &mut std::task::Context<'_>) -> Poll<()> {
         match &self.state.slot {
-            Some(slot) => slot.poll_released(cx),
+            Some(slot) => slot.poll_set(cx),
             None => Poll::Pending,
         }
     }
@@ -462,24 +461,4 @@ impl CancelFlag {
 }
 
 /// The in-order dispatch slot of a node stream. The next request waits until the handler returns or releases the slot.
-#[derive(Debug, Default)]
-struct DispatchSlot {
-    is_released: AtomicBool,
-    next: AtomicWaker,
-}
-
-impl DispatchSlot {
-    fn end(&self) {
-        self.is_released.store(true, Ordering::Release);
-        self.next.wake();
-    }
-
-    fn poll_released(&self, cx: &mut std::task::Context<'_>) -> Poll<()> {
-        self.next.register(cx.waker());
-        if self.is_released.load(Ordering::Acquire) {
-            Poll::Ready(())
-        } else {
-            Poll::Pending
-        }
-    }
-}
+type DispatchSlot = Flag;

@@ -34,7 +34,7 @@ use crate::server::limits::{ChunkedBody, RejectDelay, Reservation};
 use crate::server::peer::{
     CallbackNode, Clients, DrainExpired, Member, Peer, Process, Registration, address,
 };
-use crate::util::debug_fields;
+use crate::util::{debug_fields, parse_decimal};
 use crate::wire::{
     ACCEPTED, CLIENT, Capacity, EXTENSIONS, FOLLOWS, InterleavedBody, KEEP_ALIVE, MessageReader,
     PATH, Queue, QueueBody, ReverseBody, SERVICE, STREAM,
@@ -303,7 +303,7 @@ impl StreamHeaders {
                 headers,
                 STREAM,
                 "a decimal number of 64 bits",
-                stream_number,
+                parse_decimal,
             )?,
             None => None,
         };
@@ -352,12 +352,6 @@ fn client_name(name: &str) -> Option<ClientName> {
     let is_name = name.len() == 32 && name.bytes().all(is_digit);
     let name = is_name.then(|| u128::from_str_radix(name, 16).ok());
     name.flatten().map(ClientName)
-}
-
-fn stream_number(number: &str) -> Option<u64> {
-    // Rust's parser would accept a leading `+`.
-    let digits = number.bytes().all(|byte| byte.is_ascii_digit());
-    digits.then(|| number.parse().ok()).flatten()
 }
 
 /// Reports the number of open streams.
