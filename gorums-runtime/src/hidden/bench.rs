@@ -5,10 +5,7 @@ use prost::Message;
 use tonic::Status;
 
 use crate::rpc::MethodDescriptor;
-use crate::wire::{GrpcFrame, MessageHeader, MethodName, StreamMessage};
-
-/// The length of gRPC's prefix of a message.
-const PREFIX: usize = 5;
+use crate::wire::{GrpcFrame, MessageHeader, MethodName, PREFIX_BYTES, StreamMessage};
 
 /// Encodes a request as a node stream message.
 ///
@@ -40,7 +37,7 @@ impl AsRef<[u8]> for Encoded {
 
 /// Decodes the output of [`encode`] and returns its payload, or `None` if it is malformed.
 pub fn decode(message: &Bytes) -> Option<Bytes> {
-    let message = StreamMessage::decode(message.get(PREFIX..)?, message);
+    let message = StreamMessage::decode(message.get(PREFIX_BYTES..)?, message);
     message.ok().map(|message| message.payload().share())
 }
 

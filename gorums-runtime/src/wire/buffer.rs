@@ -4,8 +4,7 @@ use std::cell::Cell;
 
 use bytes::{Buf, Bytes};
 
-/// The length of a message's prefix: a flag for compression, and the message's length in four bytes.
-pub(super) const PREFIX: usize = 5;
+use super::prefix::{PREFIX_BYTES, encode_prefix};
 
 /// A buffer that holds one encoded message with its gRPC length prefix, or is empty.
 ///
@@ -46,10 +45,8 @@ impl GrpcFrame {
     /// Copies an encoded `message` and adds its length prefix.
     pub(crate) fn received(message: &[u8]) -> Self {
         let mut frame = Self::spare();
-        frame.write(PREFIX + message.len(), |frame| {
-            frame.push(0);
-            // The length fits, because it came from a length prefix.
-            frame.extend_from_slice(&(message.len() as u32).to_be_bytes());
+        frame.write(PREFIX_BYTES + message.len(), |frame| {
+            frame.extend_from_slice(&encode_prefix(false, message.len()));
             frame.extend_from_slice(message);
         });
         frame

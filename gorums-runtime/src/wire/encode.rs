@@ -5,12 +5,13 @@ use prost::encoding::{encode_varint, encoded_len_varint};
 use tonic::Status;
 use tonic::metadata::{KeyAndValueRef, MetadataMap};
 
-use super::buffer::{GrpcFrame, PREFIX};
+use super::buffer::GrpcFrame;
 use super::decode::{RpcStatus, too_much_metadata};
 use super::fields::{
     MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, entry_len, field_len, key, message_len, write_entry,
 };
 use super::ids::CallNumber;
+use super::prefix::{PREFIX_BYTES, encode_prefix};
 use crate::rpc::{Envelope, MessageSize, MethodDescriptor};
 
 /// The metadata key that ends a reply stream.
@@ -96,7 +97,7 @@ impl<'a> MessageHeader<'a> {
                 "the message has {len} bytes, and the limit of gRPC is 4 GiB"
             ))
         })?;
-        frame.write(PREFIX + len, |frame| {
+        frame.write(PREFIX_BYTES + len, |frame| {
             let mut start = StackBuffer::default();
             start.put_prefix(prefix);
             if self.number != 0 {
@@ -211,8 +212,8 @@ struct StackBuffer {
 impl StackBuffer {
     #[inline]
     fn put_prefix(&mut self, len: u32) {
-        self.bytes[1..PREFIX].copy_from_slice(&len.to_be_bytes());
-        self.len = PREFIX;
+        self.bytes[..PREFIX_BYTES].copy_from_slice(&encode_prefix(false, len as usize));
+        self.len = PREFIX_BYTES;
     }
 
     #[inline]
@@ -251,7 +252,7 @@ mod tests {
 
     /// Checks the length prefix and returns the message after it.
     fn message(frame: &GrpcFrame) -> &[u8] {
-        let (prefix, message) = frame.as_slice().split_at(PREFIX);
+        let (prefix, message) = frame.as_slice().split_at(PREFIX_BYTES);
         assert_eq!(prefix[0], 0);
         assert_eq!(prefix[1..], (message.len() as u32).to_be_bytes());
         message

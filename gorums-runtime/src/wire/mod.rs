@@ -8,6 +8,7 @@ mod encode;
 mod fields;
 mod headers;
 mod ids;
+mod prefix;
 mod reader;
 mod send_buffer;
 mod send_queue;
@@ -27,6 +28,7 @@ pub(crate) use headers::{
 pub(crate) use ids::{
     CallNumber, ClientId, FROM_SERVER, HashCallNumber, StreamNumber, StreamNumbers,
 };
+pub(crate) use prefix::{PREFIX_BYTES, decode_prefix, encode_prefix};
 #[cfg(any(test, feature = "_fuzz"))]
 pub(crate) use reader::Deframer;
 pub(crate) use reader::{MessageReader, Received};

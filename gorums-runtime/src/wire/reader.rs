@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::buffer::PREFIX;
 use super::decode::StreamMessage;
+use super::prefix::{PREFIX_BYTES, decode_prefix};
 use crate::rpc::status;
 
 /// A reader of a node stream's incoming messages. It ends at the first error.
@@ -226,10 +226,10 @@ impl Deframer {
         if rest.is_empty() {
             return Ok(None);
         }
-        if self.partial.is_empty() && rest.len() >= PREFIX {
+        if self.partial.is_empty() && rest.len() >= PREFIX_BYTES {
             let len = length(rest)?;
-            if len <= self.max_bytes && len <= rest.len() - PREFIX {
-                let begin = self.read + PREFIX;
+            if len <= self.max_bytes && len <= rest.len() - PREFIX_BYTES {
+                let begin = self.read + PREFIX_BYTES;
                 self.read = begin + len;
                 return Ok(Some(Next::InPlace(begin..self.read)));
             }
@@ -240,20 +240,20 @@ impl Deframer {
     /// Handles a message that spans chunks or is oversized.
     #[cold]
     fn find_partial(&mut self) -> Result<Option<Next>, Status> {
-        if !self.fill_partial(PREFIX) {
+        if !self.fill_partial(PREFIX_BYTES) {
             return Ok(None);
         }
         let len = length(&self.partial)?;
         if len > self.max_bytes {
             let peeked = len.min(OVERSIZED_PEEK_BYTES);
-            if !self.fill_partial(PREFIX + peeked) {
+            if !self.fill_partial(PREFIX_BYTES + peeked) {
                 return Ok(None);
             }
             self.to_skip = len - peeked;
-            self.assembled = self.partial.split().freeze().slice(PREFIX..);
+            self.assembled = self.partial.split().freeze().slice(PREFIX_BYTES..);
             return Ok(Some(Next::TooLarge(len)));
         }
-        let whole = PREFIX + len;
+        let whole = PREFIX_BYTES + len;
         self.partial.reserve(
             whole
                 .min(MAX_PREALLOCATED_BYTES)
@@ -268,7 +268,7 @@ impl Deframer {
         } else {
             self.partial.split()
         };
-        self.assembled = assembled.freeze().slice(PREFIX..);
+        self.assembled = assembled.freeze().slice(PREFIX_BYTES..);
         Ok(Some(Next::Assembled))
     }
 
@@ -283,19 +283,19 @@ impl Deframer {
     }
 }
 
-/// The length of the message that `prefix` announces.
+/// Validates a prefix and returns the message length.
 #[inline]
 fn length(prefix: &[u8]) -> Result<usize, Status> {
-    let [flag, a, b, c, d, ..] = *prefix else {
+    let Some((flag, len)) = decode_prefix(prefix) else {
         return Ok(0);
     };
     match flag {
-        0 => Ok(u32::from_be_bytes([a, b, c, d]) as usize),
+        0 => Ok(len),
         1 => Err(Status::unimplemented(
-            "a message of the stream is compressed, which node streams do not have",
+            "node streams do not support gRPC's compressed flag",
         )),
         flag => Err(Status::internal(format!(
-            "a message of the stream begins with {flag}, where 0 says that it is not compressed"
+            "a message on the stream has the invalid compressed flag {flag}"
         ))),
     }
 }
@@ -365,7 +365,7 @@ mod tests {
     #[test]
     fn oversized_message_is_reported_and_skipped() {
         let frames = [framed(1, 3), framed(2, 9000), framed(3, 3)].concat();
-        let len = framed(2, 9000).len() - PREFIX;
+        let len = framed(2, 9000).len() - PREFIX_BYTES;
         for chunk in [1, 5, 6, 100, 1029, 4096, frames.len()] {
             let large = Some((2, b"p.S.M".to_vec(), Some(len)));
             assert_eq!(received(&frames, chunk), [summary(1), large, summary(3)]);

@@ -5,8 +5,9 @@ use std::collections::{HashMap, VecDeque};
 use bytes::{Bytes, BytesMut};
 use tokio::time::Instant;
 
-use super::buffer::{GrpcFrame, PREFIX};
+use super::buffer::GrpcFrame;
 use super::ids::CallNumber;
+use super::prefix::{PREFIX_BYTES, decode_prefix, encode_prefix};
 use crate::rpc::SendNotifier;
 
 /// The limit on a batch, unless a single message is larger. Without batching, h2 would flush each message separately.
@@ -217,8 +218,8 @@ impl SendBuffer {
             self.finish_chunk();
         }
         let chunk = self.chunks.front()?;
-        let len = chunk.get(1..PREFIX)?.try_into().map(u32::from_be_bytes);
-        Some(chunk.len().min(PREFIX + len.ok()? as usize))
+        let (_, len) = decode_prefix(chunk)?;
+        Some(chunk.len().min(PREFIX_BYTES + len))
     }
 
     /// Removes the first message.
@@ -332,22 +333,20 @@ impl Batch {
 fn padded(bytes: &[u8], min_bytes: usize) -> Bytes {
     let mut last = 0;
     let len = loop {
-        let [_, a, b, c, d, ..] = bytes[last..] else {
+        let Some((_, len)) = decode_prefix(&bytes[last..]) else {
             return Bytes::copy_from_slice(bytes);
         };
-        let len = u32::from_be_bytes([a, b, c, d]);
-        let next = last + PREFIX + len as usize;
+        let next = last + PREFIX_BYTES + len;
         if next >= bytes.len() {
             break len;
         }
         last = next;
     };
     let padding = vec![0; min_bytes - bytes.len()];
-    let mut field = Vec::with_capacity(padding.len() + PREFIX);
+    let mut field = Vec::with_capacity(padding.len() + PREFIX_BYTES);
     prost::encoding::bytes::encode(PADDING_TAG, &padding, &mut field);
     let mut padded = [bytes, &field].concat();
-    let len = len + field.len() as u32;
-    padded[last + 1..last + PREFIX].copy_from_slice(&len.to_be_bytes());
+    padded[last..last + PREFIX_BYTES].copy_from_slice(&encode_prefix(false, len + field.len()));
     padded.into()
 }
 
@@ -394,7 +393,7 @@ mod tests {
         for text in &texts {
             push(&mut buffer, text);
         }
-        let bytes = 3 * PREFIX + 50 + LARGE;
+        let bytes = 3 * PREFIX_BYTES + 50 + LARGE;
         assert_eq!((buffer.len(), buffer.bytes()), (3, bytes));
         assert_eq!(sent(&mut buffer), texts);
         assert_eq!((buffer.len(), buffer.bytes()), (0, 0));
@@ -403,7 +402,7 @@ mod tests {
     #[test]
     fn batch_is_bounded_but_never_empty() {
         let mut buffer = SendBuffer::new();
-        let rest = MAX_BATCH_BYTES - 2 * PREFIX;
+        let rest = MAX_BATCH_BYTES - 2 * PREFIX_BYTES;
         let texts = [2 * MAX_BATCH_BYTES, rest - 10, 10, rest - 10, 11].map(|len| "a".repeat(len));
         for text in &texts {
             push(&mut buffer, text);
@@ -437,7 +436,7 @@ mod tests {
                     let texts = sent(&mut buffer);
                     let batch: Vec<_> = model.drain(..texts.len()).map(|(_, text)| text).collect();
                     assert_eq!(texts, batch);
-                    let len: usize = texts.iter().map(|text| PREFIX + text.len()).sum();
+                    let len: usize = texts.iter().map(|text| PREFIX_BYTES + text.len()).sum();
                     assert!(len <= MAX_BATCH_BYTES);
                 }
             }
@@ -460,7 +459,7 @@ mod tests {
             buffer.cancel(id(number));
         }
         buffer.reclaim();
-        let bytes = 4 * PREFIX + 3 + LARGE;
+        let bytes = 4 * PREFIX_BYTES + 3 + LARGE;
         assert_eq!((buffer.len(), buffer.bytes()), (4, bytes));
         for number in [1, 5] {
             buffer.cancel(id(number));

@@ -16,10 +16,10 @@ use tonic::client::Grpc;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Request, Status, Streaming};
 
-use super::encode::PREFIX;
 use super::headers::{ENCODING, RequestHead};
 use crate::net::channel::sanitize_response;
 use crate::rpc::{AnyCodec, AnyMessage, MessageSize, status};
+use crate::wire::{PREFIX_BYTES, decode_prefix};
 
 /// The gRPC status. It is in the headers only in a trailers-only response.
 const STATUS: &str = "grpc-status";
@@ -84,14 +84,14 @@ impl Received {
             self.first = data;
         } else {
             if self.joined.is_empty() {
-                self.joined.reserve(PREFIX + self.len().unwrap_or(0));
+                self.joined.reserve(PREFIX_BYTES + self.len().unwrap_or(0));
                 self.joined.extend_from_slice(&self.first);
             }
             self.joined.extend_from_slice(&data);
         }
         match self.len() {
             Some(len) if len > limit.max_bytes() => Err(limit.exceeded("reply", len)),
-            Some(len) if self.bytes().len() - PREFIX > len => Err(Status::internal(
+            Some(len) if self.bytes().len() - PREFIX_BYTES > len => Err(Status::internal(
                 "the response contains more than one reply",
             )),
             _ => Ok(()),
@@ -108,8 +108,7 @@ impl Received {
 
     /// Returns the message length once the prefix has arrived.
     fn len(&self) -> Option<usize> {
-        let [_, length @ ..] = *self.bytes().first_chunk::<PREFIX>()?;
-        Some(u32::from_be_bytes(length) as usize)
+        decode_prefix(self.bytes()).map(|(_, len)| len)
     }
 
     /// Returns the message, once the body has ended.
@@ -121,7 +120,9 @@ impl Received {
             self.joined.freeze()
         };
         match (bytes.first(), len) {
-            (Some(0), Some(len)) if bytes.len() == PREFIX + len => Ok(bytes.split_off(PREFIX)),
+            (Some(0), Some(len)) if bytes.len() == PREFIX_BYTES + len => {
+                Ok(bytes.split_off(PREFIX_BYTES))
+            }
             (Some(1..), _) => Err(Status::internal(
                 "the reply is compressed, but the response does not name the encoding",
             )),
