@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use crate::net::dial::Backoff;
+use crate::net::dial::{Backoff, BackoffState};
 use crate::util::Mutex;
 
 /// The maximum back-off while a newer process uses this process's node id, unless the configured
@@ -25,9 +25,7 @@ pub(super) struct Failures {
 
 #[derive(Debug, Default)]
 struct Streak {
-    count: u32,
-    /// The last error, and the earliest time of the next attempt.
-    last: Option<(Status, Instant)>,
+    backoff: BackoffState<Status>,
     /// Whether the last attempt failed because a newer process uses this process's node id.
     is_superseded: bool,
     /// Whether the back-off was already skipped during this streak.
@@ -52,18 +50,13 @@ impl Failures {
         if !self.any.load(Ordering::Acquire) {
             return Ok(());
         }
-        match &self.streak.lock().last {
-            Some((status, until)) if Instant::now() < *until => Err(status.clone()),
-            _ => Ok(()),
-        }
+        self.streak.lock().backoff.check()
     }
 
     /// Waits until a stream may be opened.
     pub(super) async fn until_next_attempt(&self) {
-        let until = self.streak.lock().last.as_ref().map(|(_, until)| *until);
-        if let Some(until) = until {
-            sleep_until(until).await;
-        }
+        let delay = self.streak.lock().backoff.wait();
+        delay.await;
     }
 
     /// Shortens the back-off, unless a newer process uses this process's node id.
@@ -72,16 +65,13 @@ impl Failures {
     /// too, so members with stale addresses would otherwise trigger each other without pause.
     pub(super) fn retry_now(&self) {
         let streak = &mut *self.streak.lock();
-        if !streak.is_superseded
-            && let Some((_, until)) = &mut streak.last
-        {
+        if !streak.is_superseded && streak.backoff.failures() > 0 {
             let delay = if streak.was_skipped {
                 self.backoff.initial()
             } else {
                 Duration::ZERO
             };
-            let now = Instant::now();
-            *until = now + delay.min(*until - now);
+            streak.backoff.shorten(delay);
             streak.was_skipped = true;
         }
     }
@@ -108,12 +98,11 @@ impl Failures {
             ),
         };
         let mut streak = self.streak.lock();
-        streak.count = streak.count.saturating_add(1);
-        let delay = backoff.delay(streak.count);
-        streak.last = Some((end.status.clone(), Instant::now() + delay));
+        let delay = streak.backoff.fail(end.status.clone(), backoff);
         self.any.store(true, Ordering::Release);
         streak.is_superseded = matches!(end.action, BackoffAction::Superseded);
-        streak.is_superseded && (streak.count == 1 || delay >= MAX_SUPERSEDED_BACKOFF / 2)
+        streak.is_superseded
+            && (streak.backoff.failures() == 1 || delay >= MAX_SUPERSEDED_BACKOFF / 2)
     }
 
     /// Chooses the back-off action for an ended stream that was opened at `opened`.

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use crate::util::MAX_TIMER;
 
 /// The exponential back-off between failed attempts to connect to a node.
@@ -56,6 +58,63 @@ impl Backoff {
 impl Default for Backoff {
     fn default() -> Self {
         Self::new(Duration::from_millis(100), Duration::from_secs(2))
+    }
+}
+
+/// A run of consecutive failures, and the delay that the last one started.
+#[derive(Debug)]
+pub(crate) struct BackoffState<E> {
+    failures: u32,
+    /// The last error, and the earliest time of the next attempt.
+    last: Option<(E, Instant)>,
+}
+
+impl<E> Default for BackoffState<E> {
+    fn default() -> Self {
+        Self {
+            failures: 0,
+            last: None,
+        }
+    }
+}
+
+impl<E: Clone> BackoffState<E> {
+    pub(crate) fn failures(&self) -> u32 {
+        self.failures
+    }
+
+    /// Returns the last error until its delay has passed.
+    pub(crate) fn check(&self) -> Result<(), E> {
+        match &self.last {
+            Some((error, until)) if Instant::now() < *until => Err(error.clone()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns a future that completes when the current delay has passed.
+    pub(crate) fn wait(&self) -> impl Future<Output = ()> + use<E> {
+        let until = self.last.as_ref().map(|(_, until)| *until);
+        async move {
+            if let Some(until) = until {
+                tokio::time::sleep_until(until).await;
+            }
+        }
+    }
+
+    /// Records a failure, and returns the delay that it starts.
+    pub(crate) fn fail(&mut self, error: E, backoff: Backoff) -> Duration {
+        self.failures = self.failures.saturating_add(1);
+        let delay = backoff.delay(self.failures);
+        self.last = Some((error, Instant::now() + delay));
+        delay
+    }
+
+    /// Shortens the remaining delay to at most `remaining`.
+    pub(crate) fn shorten(&mut self, remaining: Duration) {
+        if let Some((_, until)) = &mut self.last {
+            let now = Instant::now();
+            *until = now + remaining.min(*until - now);
+        }
     }
 }
 

@@ -9,6 +9,7 @@ mod reconnect;
 mod resolver;
 
 pub use backoff::Backoff;
+pub(crate) use backoff::BackoffState;
 pub(crate) use connector::Connector;
 pub(crate) use options::{ConnectionOptions, EndpointHook, KeepAlive};
 pub(crate) use preface::PrefacedIo;

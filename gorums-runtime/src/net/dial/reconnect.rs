@@ -7,10 +7,10 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 use tokio_util::task::AbortOnDrop;
 
-use super::backoff::Backoff;
+use super::backoff::{Backoff, BackoffState};
 use super::happy_eyeballs::{Dial, Established};
 use super::options::ConnectionOptions;
 use super::preface::PrefacedIo;
@@ -37,22 +37,13 @@ struct Inner {
 
 #[derive(Debug, Default)]
 struct State {
-    /// How the latest attempt has failed. `None` if it has not.
-    failure: Option<Failure>,
+    backoff: BackoffState<Arc<io::Error>>,
     /// The address and abort signal of each open connection.
     connections: Vec<(SocketAddr, Weak<Flag>)>,
     /// The identity that the node proved on the latest connection.
     proved: ProvedIdentity,
     /// When the latest connection was established.
     connected: Option<Instant>,
-}
-
-#[derive(Clone, Debug)]
-struct Failure {
-    cause: Arc<io::Error>,
-    /// How many attempts have failed since the last successful one.
-    count: u32,
-    next_attempt: Instant,
 }
 
 impl Reconnector {
@@ -68,13 +59,9 @@ impl Reconnector {
     /// Opens a connection. During back-off, returns the last attempt's error instead.
     pub(crate) async fn connect(&self) -> io::Result<PrefacedIo> {
         loop {
-            let failure = self.0.state.lock().failure.clone();
+            let allowed = self.0.state.lock().backoff.check();
             // tonic polls an attempt only while a call waits for it, so this one may have failed long ago.
-            if let Some(failure) = failure
-                && Instant::now() < failure.next_attempt
-            {
-                return Err(failure.shared());
-            }
+            allowed.map_err(|cause| io::Error::new(cause.kind(), SharedError(cause)))?;
             // For the same reason, a connection may have been unattended for long. A fresh one is not checked, because a
             // node that closes each connection at once would then be redialled without a back-off.
             if let Some((mut connection, established)) = self.attempt().await?
@@ -104,37 +91,19 @@ impl Reconnector {
 
     /// Waits until the back-off of the latest failure has passed.
     pub(crate) async fn until_next(&self) {
-        let next = self
-            .0
-            .state
-            .lock()
-            .failure
-            .as_ref()
-            .map(|it| it.next_attempt);
-        if let Some(next) = next {
-            sleep_until(next).await;
-        }
+        let delay = self.0.state.lock().backoff.wait();
+        delay.await;
     }
 
     /// Allows the next attempt now.
     pub(crate) fn retry_now(&self) {
-        if let Some(failure) = &mut self.0.state.lock().failure {
-            failure.next_attempt = Instant::now();
-        }
+        self.0.state.lock().backoff.shorten(Duration::ZERO);
     }
 
     /// Records a failed attempt.
     fn fail(&self, cause: io::Error) {
         let mut state = self.0.state.lock();
-        let before = state.failure.as_ref().map_or(0, |failure| failure.count);
-        let count = before.saturating_add(1);
-        let now = Instant::now();
-        let delay = self.0.backoff.delay(count);
-        state.failure = Some(Failure {
-            cause: Arc::new(cause),
-            count,
-            next_attempt: now.checked_add(delay).unwrap_or(now),
-        });
+        state.backoff.fail(Arc::new(cause), self.0.backoff);
     }
 
     /// Aborts all connections. The next attempt prefers another of the node's IP addresses.
@@ -179,7 +148,7 @@ impl Reconnector {
             proved,
         } = established;
         let mut state = self.0.state.lock();
-        state.failure = None;
+        state.backoff = BackoffState::default();
         state.connected = Some(Instant::now());
         state
             .connections
@@ -199,12 +168,6 @@ impl Reconnector {
     /// Returns when the most recent connection was established, if any.
     pub(crate) fn connected_at(&self) -> Option<Instant> {
         self.0.state.lock().connected
-    }
-}
-
-impl Failure {
-    fn shared(self) -> io::Error {
-        io::Error::new(self.cause.kind(), SharedError(self.cause))
     }
 }
 
