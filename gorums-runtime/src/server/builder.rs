@@ -17,7 +17,8 @@ use super::serve::BoundServer;
 #[cfg(feature = "health")]
 use super::service::Health;
 use super::service::{ReplicaServer, Router, Servable, ServiceName};
-use super::tonic_options::{PING_INTERVAL, PING_TIMEOUT, recommended_server};
+use super::tonic_options::{PING_INTERVAL, PING_TIMEOUT, recommended_server, with_window};
+use crate::net::io::Window;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::RotatingCredentials;
 use crate::util::timer_or;
@@ -123,6 +124,18 @@ impl Server {
         configure: impl FnOnce(tonic::transport::Server) -> tonic::transport::Server,
     ) -> Self {
         self.transport = configure(self.transport);
+        self
+    }
+
+    /// Sets the HTTP/2 flow control window for requests: the bytes that a client may send on one stream before this
+    /// server has read them. [`ManagerBuilder::window_size`](crate::ManagerBuilder::window_size) does the same for replies.
+    ///
+    /// To fill a link, a stream needs about 1.5 times the bandwidth-delay product. The default is 16 MiB.
+    ///
+    /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as large, up to 2 GiB, and
+    /// bounds the unread data of a connection. Windows reserve no memory, but untrusted clients can fill them.
+    pub fn window_size(mut self, bytes: usize) -> Self {
+        self.transport = with_window(self.transport, Window::new(bytes));
         self
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tonic::transport::Server;
 
-use crate::net::io::{MAX_FRAME_BYTES, unread};
+use crate::net::io::{MAX_FRAME_BYTES, Window};
 
 /// Max streams per connection that are reset before hyper accepts them.
 ///
@@ -17,9 +17,6 @@ const MAX_PENDING_RESETS: usize = 16_384;
 /// With hyper 1's default, 200 waiting handlers would block all other calls. This is also the only bound on replies of
 /// up to 16 KiB, which can use 64 MiB per connection.
 const MAX_CONCURRENT_STREAMS: u32 = 4096;
-
-/// The HTTP/2 connection window. hyper 1's default is 1 MiB.
-const CONNECTION_WINDOW: u32 = unread(1 << 20);
 
 /// Idle time after which the server sends a ping.
 pub(super) const PING_INTERVAL: Duration = Duration::from_secs(10);
@@ -35,8 +32,8 @@ pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// * 16,384 such cancelled calls per connection, instead of 20;
 /// * 4096 calls in flight per connection, instead of 200;
 /// * frames of up to 128 KiB, instead of 16 KiB;
-/// * a connection window of 24 MiB, instead of 1 MiB, because h2 charges extra for small unread frames and closes the
-///   connection if they exceed their share;
+/// * [flow control windows](crate::Server::window_size) of 16 MiB per stream and 384 MiB per connection, instead of
+///   1 MiB each;
 /// * a keepalive ping after 10 idle seconds, with a timeout of 5 s, to detect dead clients.
 ///
 /// You can override individual options afterwards.
@@ -54,11 +51,16 @@ pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// # }
 /// ```
 pub fn recommended_server<L>(server: Server<L>) -> Server<L> {
-    server
+    with_window(server, Window::NODE_STREAM)
         .max_frame_size(MAX_FRAME_BYTES)
-        .initial_connection_window_size(CONNECTION_WINDOW)
         .http2_max_pending_accept_reset_streams(Some(MAX_PENDING_RESETS))
         .max_concurrent_streams(MAX_CONCURRENT_STREAMS)
         .http2_keepalive_interval(Some(PING_INTERVAL))
         .http2_keepalive_timeout(Some(PING_TIMEOUT))
+}
+
+pub(super) fn with_window<L>(server: Server<L>, window: Window) -> Server<L> {
+    server
+        .initial_stream_window_size(window.stream())
+        .initial_connection_window_size(window.connection())
 }

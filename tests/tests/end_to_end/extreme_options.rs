@@ -34,6 +34,8 @@ const ALWAYS_USABLE: &[Setter] = &[
     Setter::Client(|it, time, _| it.keep_alive(time, time)),
     Setter::Client(|it, time, _| it.keep_alive(MINUTE / 10, time)),
     Setter::Client(|it, time, _| it.stream_keep_alive(time)),
+    Setter::Client(|it, _, size| it.window_size(size)),
+    Setter::Server(|it, _, size| it.window_size(size)),
     Setter::Client(|it, time, _| it.backoff(Backoff::new(time, time))),
     Setter::Client(|it, _, size| it.straggler_limit(size)),
     Setter::Client(|it, _, size| it.one_way_limit(size)),

@@ -18,7 +18,7 @@ use crate::client::node_state::{Connections, Reports};
 use crate::client::options::{ClientInterceptor, MessageOptions, ReplyLimit};
 use crate::client::stream::{CallIds, ReverseService};
 use crate::net::dial::{Backoff, ConnectionOptions, Connector, EndpointHook, KeepAlive, Resolver};
-use crate::net::io::Connection;
+use crate::net::io::{Connection, Window};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{ClientTls, RotatingCredentials, Verify};
 use crate::rpc::{LocalIdentity, MessageSize, NodeId, NodeSpec, Side, Transport, accept_calls};
@@ -48,7 +48,6 @@ pub struct ManagerBuilder {
     pub(super) connection: ConnectionOptions,
     pub(super) messages: MessageOptions,
     limits: Limits,
-    transport: Transport,
     keep_connected: bool,
     allow_shared_servers: bool,
     /// This process's own node id, and its in-process connector.
@@ -83,7 +82,6 @@ impl ManagerBuilder {
                     bytes: Self::DEFAULT_QUEUE_BYTES,
                 },
             },
-            transport: Transport::default(),
             keep_connected: false,
             allow_shared_servers: false,
             itself: None,
@@ -158,7 +156,7 @@ impl ManagerBuilder {
 
     /// Sets the transport for calls. The default is [`Transport::NodeStream`].
     pub fn transport(mut self, transport: Transport) -> Self {
-        self.transport = transport;
+        self.connection.transport = transport;
         self
     }
 
@@ -323,7 +321,7 @@ impl ManagerBuilder {
             connections: Connections::of_manager(),
             aliases: (!self.allow_shared_servers).then(Aliases::default),
             keep_connected: self.keep_connected,
-            transport: self.transport,
+            transport: self.connection.transport,
             backoff: self.connection.backoff,
             reverse: self.reverse.clone(),
         }
@@ -411,6 +409,25 @@ impl ManagerBuilder {
     /// fails. When an established connection breaks, the next attempt starts without delay.
     pub fn backoff(mut self, backoff: Backoff) -> Self {
         self.connection.backoff = backoff;
+        self
+    }
+
+    /// Sets the HTTP/2 flow control window for replies: the bytes that a node may send on one stream
+    /// before this client has read them. [`Server::window_size`](crate::Server::window_size) does the
+    /// same for requests.
+    ///
+    /// To fill a link, a stream needs about 1.5 times the bandwidth-delay product. The default is
+    /// 16 MiB for a node stream, which all calls share, and 2 MiB for each plain gRPC call.
+    ///
+    /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as large,
+    /// up to 2 GiB. Windows are limits and reserve no memory.
+    ///
+    /// ```
+    /// // 10 Gbit/s with a round trip of 30 ms.
+    /// let builder = gorums_runtime::Manager::builder().window_size(64 * 1024 * 1024);
+    /// ```
+    pub fn window_size(mut self, bytes: usize) -> Self {
+        self.connection.window = Some(Window::new(bytes));
         self
     }
 
@@ -512,7 +529,7 @@ impl ManagerBuilder {
     /// ```
     /// # use gorums_runtime::Manager;
     /// let builder = Manager::builder()
-    ///     .endpoint(|_, endpoint| endpoint.initial_connection_window_size(16 * 1024 * 1024));
+    ///     .endpoint(|_, endpoint| endpoint.http2_max_header_list_size(64 * 1024));
     /// ```
     pub fn endpoint<F>(mut self, adjust: F) -> Self
     where

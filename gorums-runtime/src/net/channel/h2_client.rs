@@ -22,7 +22,7 @@ use tonic::{ConnectError, Status};
 
 use super::retry::{TransparentRetry, with_delivery};
 use crate::net::dial::Reconnector;
-use crate::net::io::{MAX_FRAME_BYTES, unread};
+use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::status::{self, ConnectionClosed};
 use crate::rpc::{Deadline, SendNotifier};
 use crate::util::{Mutex, Tasks, debug_fields};
@@ -32,9 +32,6 @@ use crate::util::{Mutex, Tasks, debug_fields};
 /// h2 0.4 treats a reply on a forgotten stream as a protocol error. One burst of cancellations exceeds its default of
 /// 50.
 pub(super) const MAX_RESET_STREAMS: usize = 16_384;
-
-/// The receive window of each stream.
-pub(super) const STREAM_WINDOW: u32 = 2 << 20;
 
 /// The limit on concurrent streams until the server announces its own, as RFC 9113 recommends.
 const INITIAL_MAX_STREAMS: usize = 100;
@@ -46,6 +43,7 @@ pub(crate) struct H2Client(Arc<Inner>);
 struct Inner {
     origin: Uri,
     user_agent: HeaderValue,
+    window: Window,
     attempts: Reconnector,
     tasks: Tasks,
     state: Mutex<ConnectionState>,
@@ -67,12 +65,14 @@ impl H2Client {
     pub(super) fn new(
         origin: Uri,
         user_agent: HeaderValue,
+        window: Window,
         attempts: Reconnector,
         tasks: Tasks,
     ) -> Self {
         Self(Arc::new(Inner {
             origin,
             user_agent,
+            window,
             attempts,
             tasks,
             state: Mutex::new(ConnectionState::Idle),
@@ -200,7 +200,7 @@ impl H2Client {
                 ConnectionState::Connecting(attempt) => attempt.clone(),
                 ConnectionState::Idle => {
                     let (attempts, tasks) = (self.0.attempts.clone(), self.0.tasks.clone());
-                    let attempt = connect(attempts, tasks).boxed().shared();
+                    let attempt = connect(attempts, self.0.window, tasks).boxed().shared();
                     *state = ConnectionState::Connecting(attempt.clone());
                     attempt
                 }
@@ -221,11 +221,11 @@ impl H2Client {
 debug_fields!(H2Client, |it| (it.0.origin));
 
 /// Connects with the same settings as a tonic channel, and spawns the connection task.
-async fn connect(attempts: Reconnector, tasks: Tasks) -> Connected {
+async fn connect(attempts: Reconnector, window: Window, tasks: Tasks) -> Connected {
     let connection = attempts.connect().await.map_err(connect_error)?;
     let (requests, connection) = h2::client::Builder::new()
-        .initial_window_size(STREAM_WINDOW)
-        .initial_connection_window_size(unread(STREAM_WINDOW))
+        .initial_window_size(window.stream())
+        .initial_connection_window_size(window.connection())
         .max_frame_size(MAX_FRAME_BYTES)
         .max_header_list_size(16 << 10)
         .max_send_buffer_size(1 << 20)

@@ -20,9 +20,9 @@ use tokio::time::Instant;
 use tonic::Status;
 use tonic::transport::Channel;
 
-use self::h2_client::{H2Client, MAX_RESET_STREAMS, STREAM_WINDOW};
+use self::h2_client::{H2Client, MAX_RESET_STREAMS};
 use crate::net::dial::{ConnectionOptions, KeepAlive, PrefacedIo, Reconnector};
-use crate::net::io::{MAX_FRAME_BYTES, unread};
+use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::{Address, Deadline, ExpectedPeer, NodeAddress, ServerId, Transport, status};
 use crate::util::{Mutex, RwLock, Tasks, debug_fields};
 
@@ -179,6 +179,8 @@ impl Channels {
 pub(crate) struct Endpoint {
     attempts: Reconnector,
     endpoint: tonic::transport::Endpoint,
+    /// The window of the bulk channel. `None` if the user's endpoint function may have chosen one.
+    bulk_window: Option<Window>,
     /// The faster client for unary calls, if the options allow it.
     h2_client: Option<H2Client>,
     expected_peer: ExpectedPeer,
@@ -198,10 +200,9 @@ impl Endpoint {
         let mut endpoint = Channel::builder(destination(&origin, options))
             .origin(origin.clone())
             .max_frame_size(MAX_FRAME_BYTES)
-            .initial_stream_window_size(STREAM_WINDOW)
-            .initial_connection_window_size(unread(STREAM_WINDOW))
             .http2_max_concurrent_reset_streams(MAX_RESET_STREAMS)
             .http2_max_local_error_reset_streams(None);
+        endpoint = with_window(endpoint, options.window(options.transport));
         if let Some(KeepAlive { interval, timeout }) = options.keep_alive {
             endpoint = endpoint
                 .http2_keep_alive_interval(interval)
@@ -211,8 +212,8 @@ impl Endpoint {
         if let Some(user_agent) = &options.user_agent {
             endpoint = endpoint.user_agent(user_agent.as_str())?;
         }
-        if let Some(adjustment) = &options.endpoint_hook {
-            endpoint = (adjustment.0)(&address.spec(), endpoint);
+        if let Some(hook) = &options.endpoint_hook {
+            endpoint = (hook.0)(&address.spec(), endpoint);
         }
         // Set last, so that the user's function cannot make the connection outlive its manager.
         let endpoint = endpoint.executor(tasks.clone());
@@ -220,6 +221,10 @@ impl Endpoint {
         Ok(Self {
             attempts,
             endpoint,
+            bulk_window: options
+                .endpoint_hook
+                .is_none()
+                .then(|| options.window(Transport::Grpc)),
             h2_client,
             expected_peer: options.expected_peer(address.id),
             on_goaway: watch::Sender::new(()),
@@ -253,8 +258,11 @@ impl Endpoint {
 
     /// Returns a channel for bulk transfers that connects on first use.
     fn bulk_channel(&self) -> Channel {
-        self.endpoint
-            .connect_with_connector_lazy(self.service(None))
+        let mut endpoint = self.endpoint.clone();
+        if let Some(window) = self.bulk_window {
+            endpoint = with_window(endpoint, window);
+        }
+        endpoint.connect_with_connector_lazy(self.service(None))
     }
 
     fn channels(&self, channel: Channel) -> Channels {
@@ -288,6 +296,12 @@ impl Endpoint {
             .boxed()
         })
     }
+}
+
+fn with_window(endpoint: tonic::transport::Endpoint, window: Window) -> tonic::transport::Endpoint {
+    endpoint
+        .initial_stream_window_size(window.stream())
+        .initial_connection_window_size(window.connection())
 }
 
 /// The bounds that tonic requires of a connector.
@@ -331,7 +345,8 @@ fn h2_client(
         None => HeaderValue::from_static(ours),
     };
     let (origin, attempts) = (origin.clone(), attempts.clone());
-    Some(H2Client::new(origin, user_agent, attempts, tasks))
+    let window = options.window(Transport::Grpc);
+    Some(H2Client::new(origin, user_agent, window, attempts, tasks))
 }
 
 /// Returns `origin` with the scheme `http`, so that tonic leaves the TLS handshake to our connector.

@@ -8,14 +8,18 @@ use tonic::transport::Endpoint;
 use super::backoff::Backoff;
 use super::connector::Connector;
 use super::resolver::Resolver;
+use crate::net::io::Window;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::ClientTls;
-use crate::rpc::{ExpectedPeer, LocalIdentity, NodeId, NodeSpec};
+use crate::rpc::{ExpectedPeer, LocalIdentity, NodeId, NodeSpec, Transport};
 use crate::util::debug_fields;
 
 /// The options that all connections of a manager share.
 #[derive(Clone, Debug)]
 pub(crate) struct ConnectionOptions {
+    pub(crate) transport: Transport,
+    /// `None` selects a default that depends on the use of the connection.
+    pub(crate) window: Option<Window>,
     pub(crate) connect_timeout: Duration,
     pub(crate) connector: Connector,
     pub(crate) resolver: Resolver,
@@ -37,6 +41,8 @@ impl ConnectionOptions {
     pub(crate) fn new(connect_timeout: Duration) -> Self {
         Self {
             connect_timeout,
+            transport: Transport::default(),
+            window: None,
             connector: Connector::tcp(),
             resolver: Resolver::system(),
             backoff: Backoff::default(),
@@ -54,6 +60,8 @@ impl ConnectionOptions {
     pub(crate) fn in_process(&self, connector: Connector) -> Self {
         Self {
             connector,
+            transport: self.transport,
+            window: self.window,
             resolver: Resolver::placeholder(),
             local_identity: self.local_identity.clone(),
             check_node_ids: self.check_node_ids,
@@ -67,6 +75,14 @@ impl ConnectionOptions {
             node_id: self.check_node_ids.then_some(id),
             local_identity: self.local_identity.clone(),
         }
+    }
+
+    /// Returns the receive window for a connection that carries `transport`.
+    pub(crate) fn window(&self, transport: Transport) -> Window {
+        self.window.unwrap_or(match transport {
+            Transport::NodeStream => Window::NODE_STREAM,
+            Transport::Grpc => Window::PER_CALL,
+        })
     }
 
     /// Returns the URI scheme for requests.

@@ -4,7 +4,7 @@ mod coop;
 mod http2;
 
 pub(crate) use coop::{BulkTransfer, IoBudget, mark_bulk};
-pub(crate) use http2::{GoAwayDetector, MAX_FRAME_BYTES, unread};
+pub(crate) use http2::{GoAwayDetector, MAX_FRAME_BYTES, Window};
 
 use std::io;
 use std::pin::Pin;
