@@ -20,6 +20,13 @@ pub(crate) fn accept_calls(headers: &mut HeaderMap) {
     headers.insert(NODE_ID, HeaderValue::from(ANONYMOUS_NODE_ID));
 }
 
+/// Removes the header by which a client without an id accepts reverse calls.
+pub(crate) fn refuse_calls(headers: &mut HeaderMap) {
+    if let Ok(Some(ANONYMOUS_NODE_ID)) = claimed_id(headers) {
+        headers.remove(NODE_ID);
+    }
+}
+
 /// Copies any identity headers from `metadata` to `headers`.
 pub(crate) fn copy_identity(metadata: &HeaderMap, headers: &mut HeaderMap) {
     for name in [NODE_ID, CLUSTER] {

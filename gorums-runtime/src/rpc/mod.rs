@@ -20,7 +20,7 @@ pub(crate) use deadline::{Deadline, DeadlineTimer, GRPC_TIMEOUT, parse_grpc_time
 pub use id::{ConfigurationId, NodeId};
 pub(crate) use identity_headers::{
     ANONYMOUS_NODE_ID, ExpectedPeer, LocalIdentity, accept_calls, claimed_id, copy_identity,
-    has_node_id,
+    has_node_id, refuse_calls,
 };
 pub(crate) use instance::{InstanceId, ProvedIdentity, ServerId};
 pub use method::{Idempotent, Method, MethodDescriptor};

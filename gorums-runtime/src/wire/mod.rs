@@ -8,6 +8,7 @@ mod encode;
 mod fields;
 mod headers;
 mod ids;
+pub(crate) mod legacy;
 mod prefix;
 mod reader;
 mod send_buffer;

@@ -478,6 +478,17 @@ impl ManagerBuilder {
         self
     }
 
+    /// Uses the node stream protocol of Gorums for Go v0.7 to v0.11, for all nodes. Servers of this
+    /// crate accept both protocols, so a configuration can mix them with such Go servers.
+    ///
+    /// That protocol has no reverse calls, cancellation, compression or stream keepalives, and does
+    /// not mark the end of a reply stream. Go servers do not see deadlines, and calling a method that
+    /// they do not know fails all calls on the stream. This has no effect with [`Transport::Grpc`].
+    pub fn legacy_protocol(mut self) -> Self {
+        self.messages.is_legacy = true;
+        self
+    }
+
     /// Enables TLS, over TCP or the custom [`connector`](Self::connector). Connections are
     /// unencrypted by default. Requires the `tls-ring` or `tls-aws-lc` feature.
     ///

@@ -22,6 +22,8 @@ pub(crate) struct MessageOptions {
     pub(crate) reply_limit: ReplyLimit,
     /// The keepalive interval requested on node streams.
     pub(crate) stream_keep_alive: Option<Duration>,
+    /// Whether node streams use the protocol of Gorums v0.7 to v0.11.
+    pub(crate) is_legacy: bool,
     pub(crate) send_compressed: Option<CompressionEncoding>,
     pub(crate) accept_compressed: Vec<CompressionEncoding>,
     pub(crate) interceptors: ClientInterceptors,
@@ -41,6 +43,7 @@ impl MessageOptions {
             max_message_size: MessageSize::new(max_message_size, Side::Client),
             reply_limit: ReplyLimit::default(),
             stream_keep_alive: Some(Self::STREAM_KEEP_ALIVE),
+            is_legacy: false,
             send_compressed: None,
             accept_compressed: Vec::new(),
             interceptors: ClientInterceptors::default(),
@@ -55,6 +58,7 @@ debug_fields!(MessageOptions, |it| {
     max_message_size: it.max_message_size,
     reply_limit: it.reply_limit,
     stream_keep_alive: it.stream_keep_alive,
+    is_legacy: it.is_legacy,
     send_compressed: it.send_compressed,
     accept_compressed: it.accept_compressed,
     interceptors: it.interceptors,

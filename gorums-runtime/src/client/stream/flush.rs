@@ -2,6 +2,9 @@
 //!
 //! A server dispatches requests in order, so any reply confirms the messages before its request. The client therefore sends
 //! an empty request as a barrier. A half-close would wait for calls with streamed replies and for reverse calls, too.
+//!
+//! Gorums v0.7 to v0.11 cannot answer a barrier. There, the client does half-close the stream, and its clean end is the
+//! confirmation.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -18,6 +21,11 @@ use crate::wire::{FLUSH, MessageHeader, MethodName};
 impl Driver {
     /// Waits until the node has confirmed all one-way messages, or cannot do so.
     pub(super) async fn flush(self: &Arc<Self>) {
+        if self.info.messages.is_legacy && self.state.lock().unconfirmed() > 0 {
+            // A Go server drops its unsent replies at a half-close.
+            self.info.drain.detached.wait().await;
+            self.info.drain.calls.wait().await;
+        }
         // A barrier confirms nothing if GOAWAY moves it to the next stream.
         while self.state.lock().unconfirmed() > 0 && self.barrier().await.is_ok() {}
         loop {
@@ -41,6 +49,10 @@ impl Driver {
         let origin = Origin::Call(number, Request::new(&channel, 0, Instant::now(), false));
         let needs_open = self.state.lock().send_barrier(frame, origin);
         self.open_if(needs_open);
+        if self.info.messages.is_legacy {
+            // The adapter omits the barrier, which then waits for the end of the stream.
+            self.state.lock().close();
+        }
         poll_fn(|cx| channel.poll_take(&mut batch, cx)).await;
         match batch.next() {
             // Servers that do not know the method reject it in order, which is just as good.

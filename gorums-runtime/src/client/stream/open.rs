@@ -24,7 +24,7 @@ use crate::rpc::{Deadline, MessageSize, ServerId, status};
 use crate::util::Mutex;
 use crate::wire::{
     AttachReverse, CLIENT, ClientId, EXTENSIONS, FOLLOWS, InterleavedBody, KEEP_ALIVE,
-    MessageReader, PATH, QueueBody, ReverseBody, STREAM, StreamNumber,
+    MessageReader, PATH, QueueBody, ReverseBody, STREAM, StreamNumber, legacy,
 };
 
 /// Opens successive streams to one node.
@@ -96,12 +96,18 @@ impl Opener {
             let follows = HeaderValue::from_static("1");
             request.headers_mut().insert(FOLLOWS, follows);
         }
+        if self.options.is_legacy {
+            request = legacy::encode_request(request);
+        }
         let mut response = self
             .with_idle_timeout(send(channel, request))
             .await
             .and_then(|response| response)
             .map_err(|status| self.refused(status))?;
         let server = self.channels.check_response(&mut response).map_err(fails)?;
+        if self.options.is_legacy {
+            response = legacy::decode_response(response);
+        }
         let (head, body) = response.into_parts();
         if let Some(status) = status::failure(&head.headers) {
             return Err(self.refused(status));
@@ -122,7 +128,10 @@ impl Opener {
 
     /// Maps the final status of a stream to the error of its calls.
     pub(super) fn broken(&self, status: Status) -> Status {
-        broken(status::normalise(status, Deadline::none()))
+        broken(
+            status::normalise(status, Deadline::none()),
+            self.options.is_legacy,
+        )
     }
 
     /// Returns a future that is ready when the node retires the connection.

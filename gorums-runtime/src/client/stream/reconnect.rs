@@ -142,10 +142,15 @@ pub(super) enum BackoffAction {
 
 /// Maps the final status of a stream to the error of its calls. Permanent errors keep their code;
 /// all others become `Unavailable`.
-pub(super) fn broken(status: Status) -> Status {
+pub(super) fn broken(status: Status, is_legacy: bool) -> Status {
     match status.code() {
+        Code::Unimplemented if is_legacy => Status::unimplemented(
+            "the node does not support the protocol of Gorums v0.7 to v0.11 (the method \
+             ordering.Gorums/NodeStream); remove ManagerBuilder::legacy_protocol",
+        ),
         Code::Unimplemented => Status::unimplemented(
             "the node has no node streams (the method stream.Gorums/NodeStream); \
+             if it runs Gorums v0.7 to v0.11, use ManagerBuilder::legacy_protocol; \
              if it is a plain gRPC server, call it with Transport::Grpc",
         ),
         Code::Unauthenticated

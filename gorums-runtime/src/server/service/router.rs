@@ -9,7 +9,7 @@ use tokio_util::task::TaskTracker;
 use tonic::body::Body;
 use tonic::server::NamedService;
 use tonic::service::Routes;
-use tower::service_fn;
+use tower::{ServiceExt, service_fn};
 
 use super::replica::{Replica, ReplicaServer, ServiceName};
 use super::shutdown::StreamShutdown;
@@ -20,6 +20,7 @@ use crate::server::limits::StreamLimits;
 use crate::server::peer::{Clients, Members};
 use crate::server::stream::NodeStreams;
 use crate::util::debug_fields;
+use crate::wire::legacy;
 
 /// The services of a server: any number of replicas and other gRPC services.
 ///
@@ -193,7 +194,15 @@ impl Router {
         if self.streams.is_empty() {
             return routes;
         }
-        routes.add_service(self.streams.for_one_server())
+        let streams = self.streams.for_one_server();
+        if !self.names.contains(&legacy::SERVICE) {
+            let service = streams
+                .clone()
+                .map_request(|request: http::Request<_>| request.map(Body::new));
+            let router = routes.axum_router_mut();
+            *router = mem::take(router).route_service(legacy::PATH, service);
+        }
+        routes.add_service(streams)
     }
 
     pub(crate) fn stall_timeout(&self) -> Duration {

@@ -14,7 +14,7 @@ use crate::net::io::MAX_FRAME_BYTES;
 use crate::server::limits::{
     MAX_UNCHUNKED_BYTES, PolledFrame, QuotaGuard, ResponseSource, trailers,
 };
-use crate::wire::{InterleavedBody, MessageSource, Queue, WholeMessages};
+use crate::wire::{InterleavedBody, MessageSource, Queue, WholeMessages, legacy};
 
 /// The transport's end of a session: its replies and the server's reverse calls. Dropping it aborts the session.
 #[derive(Debug)]
@@ -50,6 +50,8 @@ pub(super) struct StreamResponse {
     /// Whether the last data was large, so that a keepalive must precede the trailers. Otherwise the stream would stop
     /// counting against the client's limits while HTTP/2 still holds that data.
     needs_probe: bool,
+    /// Whether the client uses the framing of Gorums v0.7 to v0.11.
+    is_legacy: bool,
     state: State,
 }
 
@@ -61,11 +63,12 @@ enum State {
 }
 
 impl StreamResponse {
-    pub(super) fn new(outgoing: Outgoing, keep_alive: Option<KeepAlive>) -> Self {
+    pub(super) fn new(outgoing: Outgoing, keep_alive: Option<KeepAlive>, is_legacy: bool) -> Self {
         Self {
             outgoing,
             keep_alive,
             needs_probe: false,
+            is_legacy,
             state: State::Open,
         }
     }
@@ -102,10 +105,14 @@ impl ResponseSource for StreamResponse {
             State::Ending => None,
             State::Ended => return Poll::Ready(None),
         };
-        let frame = data.map(Frame::data).unwrap_or_else(|| {
-            self.state = State::Ended;
-            trailers(self.outgoing.error.get().unwrap_or(&Status::ok("")))
-        });
+        let frame = match data {
+            Some(data) if self.is_legacy => Frame::data(legacy::encode(&data)?),
+            Some(data) => Frame::data(data),
+            None => {
+                self.state = State::Ended;
+                trailers(self.outgoing.error.get().unwrap_or(&Status::ok("")))
+            }
+        };
         Poll::Ready(Some(Ok(frame)))
     }
 

@@ -37,7 +37,7 @@ use crate::server::peer::{
 use crate::util::{debug_fields, parse_decimal};
 use crate::wire::{
     ACCEPTED, CLIENT, Capacity, EXTENSIONS, FOLLOWS, InterleavedBody, KEEP_ALIVE, MessageReader,
-    PATH, Queue, QueueBody, ReverseBody, SERVICE, STREAM,
+    PATH, Queue, QueueBody, ReverseBody, SERVICE, STREAM, legacy,
 };
 
 /// The gRPC service that serves replica methods on node streams.
@@ -181,11 +181,12 @@ impl NodeStreams {
 
     /// Opens a stream over HTTP/2.
     fn open(&self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
+        let is_legacy = request.uri().path() == legacy::PATH;
         let (requested, outgoing) = self.start_session(request)?;
         let keep_alive = requested.keep_alive.map(KeepAlive::new).transpose()?;
         let keep_alive_header = keep_alive.as_ref().map(KeepAlive::header);
         let budget = Arc::clone(&outgoing.quota.unread);
-        let source = StreamResponse::new(outgoing, keep_alive);
+        let source = StreamResponse::new(outgoing, keep_alive, is_legacy);
         let body = ChunkedBody::new(source, &budget, self.shared.limits.stall_timeout);
         let mut response = http::Response::new(Body::new(body));
         let headers = response.headers_mut();
@@ -198,6 +199,9 @@ impl NodeStreams {
         headers.insert(ACCEPTED, HeaderValue::from_static("1"));
         if let Some(keep_alive_header) = keep_alive_header {
             headers.insert(KEEP_ALIVE, keep_alive_header);
+        }
+        if is_legacy {
+            legacy::adapt_headers(headers);
         }
         Ok(response)
     }
@@ -250,6 +254,7 @@ impl tower::Service<http::Request<Body>> for NodeStreams {
         let refused: Option<RejectDelay> = request.extensions_mut().remove();
         let opened = match request.uri().path() {
             PATH => self.open(request),
+            legacy::PATH => self.open(legacy::decode_request(request)),
             path => Err(Status::unimplemented(format!(
                 "there is no method {path} here"
             ))),
