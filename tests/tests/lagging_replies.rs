@@ -22,7 +22,9 @@ async fn connect(servers: impl IntoIterator<Item = (Router, u64)>) -> Manager {
     for (router, megabits) in servers {
         let (accept, incoming) = mpsc::unbounded::<io::Result<_>>();
         tokio::spawn(Server::new(router).serve_connections(incoming, pending()));
-        let link = Link::new().with_delay(SECOND / 200).with_rate(megabits * 1_000_000);
+        let link = Link::new()
+            .with_delay(SECOND / 200)
+            .with_rate(megabits * 1_000_000);
         routes.push((link, accept));
         builder = builder.address(format!("127.0.0.1:{}", routes.len()));
     }
@@ -36,7 +38,10 @@ async fn connect(servers: impl IntoIterator<Item = (Router, u64)>) -> Manager {
 }
 
 fn read() -> Request {
-    Request { size: 64 * 1024, ..request(1) }
+    Request {
+        size: 64 * 1024,
+        ..request(1)
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -50,7 +55,9 @@ async fn lagging_replica_is_usable_within_two_timeouts() {
         call().first().await.expect("the fast replica replies");
     }
     let recovery = async { while call().all().await.is_err() {} };
-    timeout(2 * SECOND, recovery).await.expect("the slow replica replies");
+    timeout(2 * SECOND, recovery)
+        .await
+        .expect("the slow replica replies");
 }
 
 #[tokio::test(start_paused = true)]
@@ -60,7 +67,9 @@ async fn cancellations_free_a_full_reply_queue() {
     let manager = connect([(cluster.router(1).stream_limits(limits), 10)]).await;
     let nodes = NumberedConfiguration::new(manager.configuration());
     let calls = (0..200).map(async |_| nodes.aggregate(read()).all().await);
-    timeout(SECOND / 10, futures::future::join_all(calls)).await.expect_err("the replies take ten seconds");
+    timeout(SECOND / 10, futures::future::join_all(calls))
+        .await
+        .expect_err("the replies take ten seconds");
     sleep(SECOND / 10).await;
     let call = nodes.aggregate(read()).with_timeout(SECOND);
     call.all().await.expect("the queue is empty");

@@ -6,6 +6,7 @@ use tonic::Status;
 
 use crate::rpc::{AnyMessage, NodeId};
 use crate::server::handler::{Next, ServerCall, ServerInterceptor};
+use crate::util::comma_separated;
 
 /// A server interceptor that only accepts calls from selected members of the server's system.
 ///
@@ -82,8 +83,7 @@ impl AllowedPeers {
         Err(Status::permission_denied(match &self.ids {
             None => format!("{caller} may not call {name}; only members of the system may"),
             Some(ids) => {
-                let ids: Vec<String> = ids.iter().map(NodeId::to_string).collect();
-                let ids = ids.join(", ");
+                let ids = comma_separated(ids.iter());
                 format!("{caller} may not call {name}; only these nodes may: {ids}")
             }
         }))

@@ -5,7 +5,7 @@ use crate::client::manager::ManagerError;
 use crate::net::tls::CredentialsError;
 use crate::rpc::NodeId;
 use crate::server::ServerError;
-use crate::util::debug_is_text;
+use crate::util::{comma_separated, debug_is_text};
 
 /// An error from building, serving or changing a [`System`](crate::System).
 #[derive(thiserror::Error)]
@@ -14,7 +14,7 @@ pub enum SystemError {
     /// The member list does not contain this process's id.
     #[error(
         "node {node_id} is not among the members {}; add it, with its own address",
-        listed(members)
+        comma_separated(members)
     )]
     NotAMember {
         /// The process's own id.
@@ -67,9 +67,4 @@ fn refused(error: &CredentialsError) -> String {
         CredentialsError::NotValidNow { .. } => error.to_string(),
         _ => format!("members of a system need a certificate and a CA: {error}"),
     }
-}
-
-fn listed(members: &[NodeId]) -> String {
-    let ids: Vec<String> = members.iter().map(NodeId::to_string).collect();
-    ids.join(", ")
 }

@@ -80,6 +80,12 @@ pub(crate) fn parse_decimal<T: std::str::FromStr>(text: &str) -> Option<T> {
     text.parse().ok().filter(|_| is_decimal)
 }
 
+/// Formats items as `1, 2, 3`.
+pub(crate) fn comma_separated(items: impl IntoIterator<Item: ToString>) -> String {
+    let items: Vec<_> = items.into_iter().map(|item| item.to_string()).collect();
+    items.join(", ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,7 +11,7 @@ use super::replies::{Replies, Shortage};
 use crate::client::fan_out::{CallKind, Rejection};
 use crate::client::node_state::{Listed, NodeError};
 use crate::rpc::{CallOutcome, NodeId};
-use crate::util::{Panicked, debug_is_text};
+use crate::util::{Panicked, comma_separated, debug_is_text};
 
 /// The error of a quorum call that ended without a decision.
 #[derive(Clone)]
@@ -271,11 +271,8 @@ struct NodeList<'a>(&'a [NodeId]);
 
 impl fmt::Display for NodeList<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if self.0.len() == 1 { "node" } else { "nodes" })?;
-        for (at, id) in self.0.iter().enumerate() {
-            write!(f, "{} {id}", if at == 0 { "" } else { "," })?;
-        }
-        Ok(())
+        let noun = if self.0.len() == 1 { "node" } else { "nodes" };
+        write!(f, "{noun} {}", comma_separated(self.0))
     }
 }
 

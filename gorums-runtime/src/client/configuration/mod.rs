@@ -17,7 +17,7 @@ use tonic::Status;
 use crate::client::node::Node;
 use crate::client::node_state::{NodeError, NodeErrors, Reports};
 use crate::rpc::{ConfigurationId, NodeId, Transport};
-use crate::util::{Tasks, debug_is_text};
+use crate::util::{Tasks, comma_separated, debug_is_text};
 
 /// A set of nodes that quorum calls go to.
 ///
@@ -364,11 +364,8 @@ impl fmt::Display for UnknownNode {
                 self.id
             );
         }
-        write!(f, "there is no node {}; the nodes are", self.id)?;
-        for (at, id) in self.known.iter().enumerate() {
-            write!(f, "{} {id}", if at == 0 { "" } else { "," })?;
-        }
-        Ok(())
+        let known = comma_separated(&self.known);
+        write!(f, "there is no node {}; the nodes are {known}", self.id)
     }
 }
 

@@ -11,7 +11,7 @@ use tonic::Code;
 
 use self::hedge::{Budget, Delay};
 use crate::rpc::NodeId;
-use crate::util::debug_is_text;
+use crate::util::{comma_separated, debug_is_text};
 
 /// A policy that sends a call to one quorum first, and to other nodes only when needed.
 ///
@@ -242,7 +242,7 @@ pub(crate) enum Pick<'a> {
 #[non_exhaustive]
 pub enum StrategyError {
     /// The nodes are not a quorum of the system.
-    #[error("{{{}}} is not a quorum of {system}", listed(nodes))]
+    #[error("{{{}}} is not a quorum of {system}", comma_separated(nodes))]
     NoQuorum {
         /// The nodes.
         nodes: Vec<NodeId>,
@@ -261,11 +261,6 @@ pub enum StrategyError {
 }
 
 debug_is_text!(StrategyError);
-
-fn listed(nodes: &[NodeId]) -> String {
-    let nodes: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
-    nodes.join(", ")
-}
 
 impl Strategy {
     fn distribution(
