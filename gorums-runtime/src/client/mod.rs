@@ -1,5 +1,6 @@
 //! The client: nodes, configurations, the two transports and every kind of call.
 
+mod admission;
 pub(crate) mod call;
 pub(crate) mod configuration;
 mod fan_out;

@@ -28,6 +28,8 @@ pub enum CallOutcome {
     Detached,
     /// The call was dropped, or its parent call was cancelled.
     Cancelled,
+    /// [Admission control](crate::ManagerBuilder::admission_control) shed the call.
+    Overloaded,
 }
 
 impl CallOutcome {
@@ -44,6 +46,7 @@ impl CallOutcome {
             Self::Failed => "failed",
             Self::Detached => "detached",
             Self::Cancelled => "cancelled",
+            Self::Overloaded => "overloaded",
         }
     }
 }

@@ -22,6 +22,7 @@ pub(crate) const LAYERS: [(&str, &[&str]); 10] = [
     (
         "client",
         &[
+            "admission",
             "thrifty",
             "nested",
             "options",

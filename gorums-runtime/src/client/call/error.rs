@@ -51,6 +51,9 @@ pub enum QuorumCallErrorKind {
     /// The call was not sent, because it is [thrifty](crate::Thrifty) and its method is not
     /// declared idempotent.
     NotIdempotent,
+    /// The call was not sent, because [admission control](crate::ManagerBuilder::admission_control)
+    /// shed it. The error of each node has the code `ResourceExhausted`.
+    Overloaded,
 }
 
 debug_is_text!(QuorumCallError);
@@ -120,6 +123,7 @@ impl QuorumCallError {
     ) -> Self {
         let (kind, errors) = match rejection {
             Rejection::Interceptor(_) => (QuorumCallErrorKind::Incomplete, rejection.errors(call)),
+            Rejection::Overloaded => (QuorumCallErrorKind::Overloaded, rejection.errors(call)),
             Rejection::Closed => (QuorumCallErrorKind::Closed, Vec::new()),
             Rejection::DeadlineExceeded => (QuorumCallErrorKind::DeadlineExceeded, Vec::new()),
             Rejection::ParentCancelled => (QuorumCallErrorKind::Cancelled, Vec::new()),
@@ -291,6 +295,7 @@ impl fmt::Display for QuorumCallErrorKind {
             Self::Closed => f.write_str("the manager is closed"),
             Self::Cancelled => f.write_str("parent call was cancelled"),
             Self::Panicked => f.write_str("a user-supplied function panicked"),
+            Self::Overloaded => f.write_str("the nodes are overloaded"),
             Self::NotIdempotent => f.write_str(
                 "a thrifty call needs a method with `option idempotency_level = NO_SIDE_EFFECTS` or `IDEMPOTENT` in its proto",
             ),
@@ -307,6 +312,7 @@ impl From<QuorumCallErrorKind> for CallOutcome {
             QuorumCallErrorKind::Cancelled => Self::Cancelled,
             QuorumCallErrorKind::Panicked => Self::Panicked,
             QuorumCallErrorKind::NotIdempotent => Self::Failed,
+            QuorumCallErrorKind::Overloaded => Self::Overloaded,
         }
     }
 }
@@ -330,6 +336,7 @@ impl From<QuorumCallError> for Status {
             }
             QuorumCallErrorKind::DeadlineExceeded => Status::deadline_exceeded(message),
             QuorumCallErrorKind::Cancelled => Status::cancelled(message),
+            QuorumCallErrorKind::Overloaded => Status::resource_exhausted(message),
             QuorumCallErrorKind::Panicked | QuorumCallErrorKind::NotIdempotent => {
                 Status::internal(message)
             }

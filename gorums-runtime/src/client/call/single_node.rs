@@ -189,6 +189,9 @@ impl<M: Method> NodeCall<M> {
         } else {
             node.observe(sent, outcome)
         };
+        if outcome.is_ok() {
+            scope.record_reply(node.id());
+        }
         let result = outcome.as_mut().map_err(|status| &*status);
         if let Err(rejection) = scope.observer.node(node.id(), result) {
             outcome = Err(rejection);

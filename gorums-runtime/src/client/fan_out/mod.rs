@@ -143,7 +143,10 @@ impl<R: Message + Default + 'static> Stream for FanOut<R> {
         let node = self.configuration().node_at(index).id();
         let response = match response {
             Ok(Some(reply)) => match decode(self.requests.payload(&reply)) {
-                Ok(reply) => Ok(Some(reply)),
+                Ok(reply) => {
+                    self.scope.record_reply(node);
+                    Ok(Some(reply))
+                }
                 Err(status) => Err(self.requests.fail_node(index, status)),
             },
             Ok(None) => Ok(None),

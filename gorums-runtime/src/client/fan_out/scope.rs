@@ -8,6 +8,7 @@ use tonic::Status;
 use tracing::span::EnteredSpan;
 
 use super::observer::CallObserver;
+use crate::client::admission::{Admission, Destination, Permit};
 use crate::client::configuration::Configuration;
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
@@ -15,9 +16,9 @@ use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, ClientCall};
 use crate::observe::telemetry::CallSpan;
 use crate::rpc::status::never_sent;
-use crate::rpc::{CallOutcome, Deadline, DeadlineTimer, Method, MethodDescriptor};
+use crate::rpc::{CallOutcome, Deadline, DeadlineTimer, Method, MethodDescriptor, NodeId};
 
-/// The deadline, parent cancellation, span, interceptors and metrics of one call.
+/// The deadline, parent cancellation, admission permit, span, interceptors and metrics of one call.
 ///
 /// Dropping it before [`end`](Self::end) reports the call as cancelled.
 pub(crate) struct CallScope {
@@ -27,6 +28,7 @@ pub(crate) struct CallScope {
     timer: DeadlineTimer,
     parent_cancelled: ParentCancelled,
     span: CallSpan,
+    permit: Option<Box<Permit>>,
 }
 
 /// The kind of a call, with its destination.
@@ -46,6 +48,7 @@ pub(crate) enum Rejection {
     DeadlineExceeded,
     ParentCancelled,
     NotIdempotent,
+    Overloaded,
 }
 
 impl CallScope {
@@ -71,6 +74,7 @@ impl CallScope {
             timer: deadline.timer(),
             parent_cancelled: options.parent_cancelled(),
             span: kind.span(*method, options),
+            permit: None,
         }
     }
 
@@ -118,7 +122,7 @@ impl CallScope {
 
     #[inline]
     fn check(
-        &self,
+        &mut self,
         method: &MethodDescriptor,
         kind: CallKind<'_>,
         options: &CallOptions,
@@ -144,7 +148,45 @@ impl CallScope {
         {
             return Err(Rejection::NotIdempotent);
         }
+        match kind
+            .any_node()
+            .map(|node| &node.message_options().admission)
+        {
+            Some(Some(admission)) => self.acquire_permit(admission, method, kind, options),
+            _ => Ok(()),
+        }
+    }
+
+    fn acquire_permit(
+        &mut self,
+        admission: &Admission,
+        method: &MethodDescriptor,
+        kind: CallKind<'_>,
+        options: &CallOptions,
+    ) -> Result<(), Rejection> {
+        if options.never_shed || method.streams_requests() || method.streams_replies() {
+            return Ok(());
+        }
+        // Measure the latency up to a reply that a slow minority cannot delay.
+        let (destination, replies) = match kind {
+            CallKind::Node(node) | CallKind::Unicast(node) => (Destination::Node(node.id()), 1),
+            CallKind::Quorum(nodes) if options.thrifty.is_some() => {
+                (Destination::Configuration(nodes.id()), 1)
+            }
+            CallKind::Quorum(nodes) | CallKind::Responses(nodes) | CallKind::Multicast(nodes) => {
+                (Destination::Configuration(nodes.id()), nodes.size() / 2 + 1)
+            }
+        };
+        let (now, deadline) = (self.started_at, self.deadline);
+        let permit = admission.admit(method.path(), destination, replies, now, deadline);
+        self.permit = Some(permit.ok_or(Rejection::Overloaded)?);
         Ok(())
+    }
+
+    /// Reports a successful reply to admission control.
+    #[inline]
+    pub(crate) fn record_reply(&mut self, node: NodeId) {
+        self.permit.take_if(|permit| permit.record_reply(node));
     }
 
     #[cold]
@@ -155,6 +197,7 @@ impl CallScope {
             }
         }
         self.end(match (rejection, kind) {
+            (Rejection::Overloaded, _) => CallOutcome::Overloaded,
             (Rejection::DeadlineExceeded, _) => CallOutcome::DeadlineExceeded,
             (Rejection::Interceptor(_) | Rejection::NotIdempotent, _) | (_, CallKind::Node(_)) => {
                 CallOutcome::Failed
@@ -183,6 +226,11 @@ impl CallScope {
     /// Reports the outcome of the call. Only the first report counts.
     #[inline]
     pub(crate) fn end(&mut self, outcome: CallOutcome) {
+        if let Some(mut permit) = self.permit.take()
+            && matches!(outcome, CallOutcome::Decided | CallOutcome::Answered)
+        {
+            permit.complete();
+        }
         self.observer.end(outcome);
         self.span.end(outcome);
     }
@@ -239,6 +287,9 @@ impl Rejection {
             Self::Closed => node.info().ended(),
             Self::DeadlineExceeded => Deadline::exceeded(),
             Self::ParentCancelled => ParentCancelled::status(),
+            Self::Overloaded => {
+                Status::resource_exhausted("shed by admission control; retry later")
+            }
             Self::NotIdempotent => Status::internal("the method is not declared idempotent"),
         };
         node.info().error(never_sent(&status))

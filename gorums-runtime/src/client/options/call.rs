@@ -44,6 +44,7 @@ pub struct CallOptions {
     pub(crate) metadata: Option<Arc<MetadataMap>>,
     pub(crate) cancel_rest: bool,
     pub(crate) is_independent: bool,
+    pub(crate) never_shed: bool,
     /// These run inside the manager's interceptors.
     pub(crate) interceptors: ClientInterceptors,
     /// Valid only for idempotent methods.
@@ -55,6 +56,7 @@ debug_fields!(CallOptions, |it| {
     metadata_keys: it.metadata_if_set().map(|metadata| metadata_keys(metadata.as_ref())),
     cancel_rest: it.cancel_rest,
     is_independent: it.is_independent,
+    never_shed: it.never_shed,
     interceptors: it.interceptors,
     thrifty: it.thrifty,
 });
@@ -107,6 +109,15 @@ impl CallOptions {
     /// and is cancelled with the parent.
     pub fn independent(mut self) -> Self {
         self.is_independent = true;
+        self
+    }
+
+    /// Exempts calls from [admission control](crate::ManagerBuilder::admission_control).
+    ///
+    /// Use this for calls that must get through under overload, such as heartbeats, and for long
+    /// polls, whose varying latency would be mistaken for queueing.
+    pub fn never_shed(mut self) -> Self {
+        self.never_shed = true;
         self
     }
 
@@ -235,6 +246,13 @@ macro_rules! option_methods {
         /// [`CallOptions::independent`](crate::CallOptions::independent).
         pub fn independent(mut self) -> Self {
             self.$($options)+ = self.$($options)+.independent();
+            self
+        }
+
+        /// Exempts the call from admission control. See
+        /// [`CallOptions::never_shed`](crate::CallOptions::never_shed).
+        pub fn never_shed(mut self) -> Self {
+            self.$($options)+ = self.$($options)+.never_shed();
             self
         }
     };

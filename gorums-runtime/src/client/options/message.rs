@@ -1,11 +1,13 @@
 //! Options and limits for sending and receiving messages.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::HeaderMap;
 use tonic::codec::CompressionEncoding;
 
 use super::interceptor::ClientInterceptors;
+use crate::client::admission::Admission;
 use crate::observe::metrics::ClientMeter;
 use crate::rpc::{MessageSize, Side};
 use crate::util::{debug_fields, metadata_keys};
@@ -28,6 +30,8 @@ pub(crate) struct MessageOptions {
     pub(crate) accept_compressed: Vec<CompressionEncoding>,
     pub(crate) interceptors: ClientInterceptors,
     pub(crate) meter: ClientMeter,
+    /// `None` unless admission control is enabled.
+    pub(crate) admission: Option<Arc<Admission>>,
 }
 
 impl MessageOptions {
@@ -48,6 +52,7 @@ impl MessageOptions {
             accept_compressed: Vec::new(),
             interceptors: ClientInterceptors::default(),
             meter: ClientMeter::default(),
+            admission: None,
         }
     }
 }

@@ -41,6 +41,7 @@
 //! | `answered` | the node replied; for a response stream, every node replied or failed |
 //! | `sent` | a one-way request was handed to the transport for every node |
 //! | `failed` | a one-way call or a single-node call failed |
+//! | `overloaded` | admission control shed the call |
 //! | `detached` | the caller detached a one-way call |
 //! | `cancelled` | the call was dropped |
 //!

@@ -1,0 +1,115 @@
+//! Admission control: sheds calls at the client when their destination is overloaded.
+
+mod limiter;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use self::limiter::{Limiter, Ticket};
+use crate::rpc::{ConfigurationId, Deadline, NodeId};
+use crate::util::Mutex;
+
+/// Beyond this number of limiters, those without calls in flight are evicted.
+const MAX_IDLE_LIMITERS: usize = 4096;
+
+/// The concurrency limits of one manager, by method and destination.
+#[derive(Debug, Default)]
+pub(crate) struct Admission(Mutex<Limiters>);
+
+#[derive(Debug, Default)]
+struct Limiters {
+    by_call: HashMap<(&'static str, Destination), Arc<Mutex<Limiter>>>,
+    /// The number of limiters that survived the last eviction.
+    retained: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Destination {
+    Configuration(ConfigurationId),
+    Node(NodeId),
+}
+
+/// An admitted call. Dropping the permit frees its capacity and reports the call's latency.
+#[derive(Debug)]
+pub(crate) struct Permit {
+    limiter: Arc<Mutex<Limiter>>,
+    ticket: Ticket,
+    missing_replies: usize,
+    last_sender: Option<NodeId>,
+}
+
+impl Admission {
+    /// Admits a call whose latency is the time until `replies` nodes have replied. Returns `None`
+    /// if it must be shed.
+    pub(crate) fn admit(
+        &self,
+        method: &'static str,
+        destination: Destination,
+        replies: usize,
+        now: Instant,
+        deadline: Deadline,
+    ) -> Option<Box<Permit>> {
+        let limiter = self.0.lock().get(method, destination);
+        let timeout = deadline.instant().map(|at| at - now);
+        let ticket = limiter.lock().acquire(now, timeout)?;
+        Some(Box::new(Permit {
+            limiter,
+            ticket,
+            missing_replies: replies,
+            last_sender: None,
+        }))
+    }
+}
+
+impl Limiters {
+    fn get(&mut self, method: &'static str, destination: Destination) -> Arc<Mutex<Limiter>> {
+        if self.by_call.len() > self.retained + MAX_IDLE_LIMITERS {
+            self.by_call
+                .retain(|_, limiter| Arc::strong_count(limiter) > 1);
+            self.retained = self.by_call.len();
+        }
+        Arc::clone(self.by_call.entry((method, destination)).or_default())
+    }
+}
+
+impl Permit {
+    /// Records a reply. Returns `true` once the permit has enough replies and should be dropped.
+    pub(crate) fn record_reply(&mut self, node: NodeId) -> bool {
+        self.last_sender = Some(node);
+        self.missing_replies -= 1;
+        self.missing_replies == 0
+    }
+
+    /// Records that the call succeeded with the replies so far.
+    pub(crate) fn complete(&mut self) {
+        self.missing_replies = 0;
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        let completed_by = self.last_sender.filter(|_| self.missing_replies == 0);
+        self.limiter
+            .lock()
+            .release(self.ticket, Instant::now(), completed_by);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_idle_limiters_are_evicted() {
+        let mut limiters = Limiters::default();
+        let mut get = |id| limiters.get("Read", Destination::Node(NodeId::new(id)));
+        let busy = get(0);
+        for id in 1..10_000 {
+            get(id);
+        }
+        assert!(Arc::ptr_eq(&busy, &get(0)));
+        assert!(limiters.by_call.len() <= MAX_IDLE_LIMITERS + 2);
+    }
+}
