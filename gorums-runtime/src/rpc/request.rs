@@ -61,6 +61,13 @@ impl Envelope {
         }
     }
 
+    /// Recomputes the timeout for a request that is sent after the start of the call.
+    pub(crate) fn refresh_timeout(&mut self) {
+        self.timeout = self
+            .timeout
+            .and_then(|_| self.deadline.grpc_timeout(Instant::now()));
+    }
+
     /// Returns the request metadata, without the timeout.
     pub(crate) fn metadata(&self) -> Option<&MetadataMap> {
         self.metadata.as_deref()

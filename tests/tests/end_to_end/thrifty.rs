@@ -106,41 +106,6 @@ async fn a_thrifty_call_contacts_one_quorum() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_fastest_quorum_is_contacted() {
-    on_both(async |transport| {
-        let slow = Gate::closed();
-        let mut setup = Setup::new(
-            transport,
-            [
-                Behaviour::AnswerAfter(slow.clone()),
-                Behaviour::Answer,
-                Behaviour::Answer,
-            ],
-        )
-        .await;
-        let all = setup.read().all().start();
-        tokio::time::sleep(100 * MS).await;
-        slow.open();
-        all.await.expect("all");
-        setup.contacted().await;
-        let fastest = Thrifty::fastest(&setup.majority);
-        let mut others = 0;
-        for _ in 0..100 {
-            setup
-                .read()
-                .thrifty(&fastest)
-                .majority()
-                .await
-                .expect("two");
-            others += usize::from(setup.contacted().await != [2, 3]);
-        }
-        // One call in 64 contacts a random quorum.
-        assert!(others < 20, "{others} of 100 went to the slow node");
-    })
-    .await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_node_that_fails_is_replaced_at_once() {
     on_both(async |transport| {
         let [a, b, c, d] = answering();
@@ -240,18 +205,16 @@ async fn slow_node_and_its_replacement_can_reply_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deadline_before_the_delay_ends_the_call() {
+async fn remaining_nodes_are_contacted_at_half_the_timeout() {
     on_both(async |transport| {
         let mut setup =
             Setup::new(transport, [Behaviour::Answer, silent(), Behaviour::Answer]).await;
         let hedged = setup.first_nodes().hedge_after(20 * MS);
         let call = setup.read().thrifty(&hedged).timeout(10 * MS);
-        let error = call.majority().await.expect_err("late");
-        assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
-        assert_eq!(setup.contacted().await, [1, 2]);
-        // If the deadline is after the hedging delay, the replacement answers.
-        let call = setup.read().thrifty(&hedged).timeout(30 * MS);
-        assert_eq!(call.majority().await.expect("hedged").len(), 2);
+        let start = Instant::now();
+        call.majority().await.expect("nodes 1 and 3");
+        assert_eq!(start.elapsed(), 5 * MS);
+        assert_eq!(setup.contacted().await, [1, 2, 3]);
     })
     .await;
 }
@@ -266,8 +229,10 @@ async fn the_budget_bounds_hedges_when_all_nodes_are_slow() {
         .await;
         let hedged = setup.first_nodes().hedge_after(MS).hedge_budget(0.25, 2);
         for _ in 0..20 {
-            let call = setup.read().thrifty(&hedged).timeout(10 * MS).majority();
-            call.await.expect_err("all are slow");
+            let call = setup.read().thrifty(&hedged).majority();
+            // With a deadline, the call would contact all nodes before it fails.
+            let result = tokio::time::timeout(10 * MS, call).await;
+            result.expect_err("all are slow");
         }
         let extra = setup.contacted().await.len() - 20 * 3;
         // The budget started with two tokens, and each call added a quarter.

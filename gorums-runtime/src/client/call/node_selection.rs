@@ -18,8 +18,13 @@ pub(super) struct NodeSelection {
     configuration: Configuration,
     /// Indexed like the nodes of the configuration.
     nodes: Vec<Contact>,
-    /// The timer for the next node that becomes late.
-    alarm: Option<(Instant, DeadlineTimer)>,
+    deadline: Deadline,
+    /// The time at which a hedged call contacts all remaining nodes.
+    last_chance_at: Option<Instant>,
+    /// The latest send time among the requests that were answered.
+    newest_answered: Option<Instant>,
+    /// The timer for the next hedged request.
+    timer: Option<(Instant, DeadlineTimer)>,
 }
 
 /// The state of the request to one node.
@@ -39,18 +44,24 @@ enum Contact {
 mod cost {
     pub(super) const REPLIED: u64 = 0;
     pub(super) const WAITING: u64 = 1;
-    /// The node's latency in nanoseconds is added to this cost.
+    /// The node's rank is added to this cost.
     pub(super) const NOT_CONTACTED: u64 = 2;
+    pub(super) const MAX_RANK: u64 = u64::MAX / 2;
+    pub(super) const DEMOTED: u64 = u64::MAX - 1;
     pub(super) const LATE: u64 = u64::MAX;
 }
 
 impl NodeSelection {
-    pub(super) fn new(thrifty: Thrifty, configuration: Configuration) -> Self {
+    pub(super) fn new(thrifty: Thrifty, configuration: Configuration, deadline: Deadline) -> Self {
+        let timeout = deadline.remaining().filter(|_| thrifty.hedges());
         Self {
+            deadline,
+            last_chance_at: timeout.map(|timeout| Instant::now() + timeout / 2),
+            newest_answered: None,
             nodes: vec![Contact::None; configuration.size()],
             thrifty,
             configuration,
-            alarm: None,
+            timer: None,
         }
     }
 
@@ -67,8 +78,11 @@ impl NodeSelection {
 
     fn first(&self) -> Vec<usize> {
         match self.thrifty.pick() {
-            Pick::Fastest => self.missing(Self::latency),
-            Pick::Any => self.missing(|_, _| fastrand::u64(..cost::LATE / 2)),
+            Pick::Best => self.missing(Self::rank),
+            Pick::Any => self.missing(|_, _| fastrand::u64(..cost::MAX_RANK)),
+            Pick::These(nodes) if nodes.iter().any(|id| self.is_avoided(*id)) => {
+                self.missing(|_, index| u64::from(!nodes.contains(&self.id(index))))
+            }
             Pick::These(nodes) => {
                 let ids = self.configuration.node_ids().enumerate();
                 let picked = ids.filter(|(_, id)| nodes.contains(id));
@@ -81,10 +95,11 @@ impl NodeSelection {
     pub(super) fn contacted(&mut self, nodes: &[usize]) {
         let since = Instant::now();
         for &index in nodes {
+            self.thrifty.health().record_request(self.id(index), since);
             let late_at = self.late_at(index, since, Duration::ZERO);
             self.nodes[index] = Contact::Waiting { since, late_at };
         }
-        self.set_alarm();
+        self.set_timer();
     }
 
     /// Records a reply from `node`.
@@ -92,7 +107,8 @@ impl NodeSelection {
         if let Some(index) = self.index(node)
             && let Contact::Waiting { since, .. } = self.nodes[index]
         {
-            self.thrifty.measure(node, since.elapsed());
+            self.thrifty.record_reply(node, since);
+            self.newest_answered = self.newest_answered.max(Some(since));
             self.nodes[index] = Contact::Replied;
         }
     }
@@ -102,10 +118,12 @@ impl NodeSelection {
         if let Some(index) = self.index(node)
             && !matches!(self.nodes[index], Contact::Replied)
         {
+            // The server's timeout may arrive before the call's own.
+            self.demote_if_unresponsive(index, code == Some(Code::DeadlineExceeded));
             self.nodes[index] = Contact::Lost;
         }
         if code.is_none_or(|code| self.thrifty.replaces_after(code)) {
-            self.missing(Self::latency)
+            self.missing(Self::rank)
         } else {
             Vec::new()
         }
@@ -113,12 +131,15 @@ impl NodeSelection {
 
     /// Waits until nodes are late, and returns their replacements.
     pub(super) fn poll_late(&mut self, cx: &mut Context<'_>) -> Poll<Vec<usize>> {
-        let Some((_, alarm)) = &mut self.alarm else {
+        let Some((_, timer)) = &mut self.timer else {
             return Poll::Pending;
         };
-        ready!(alarm.poll_unpin(cx));
-        self.alarm = None;
+        ready!(timer.poll_unpin(cx));
+        self.timer = None;
         let now = Instant::now();
+        if self.last_chance_at.take_if(|at| *at <= now).is_some() {
+            return Poll::Ready(self.rest());
+        }
         let mut late = Vec::new();
         for (index, contact) in self.nodes.iter_mut().enumerate() {
             if let Contact::Waiting { late_at, .. } = contact
@@ -128,8 +149,10 @@ impl NodeSelection {
                 late.push(index);
             }
         }
-        let mut missing = self.missing(Self::latency);
-        let affordable = self.thrifty.take_tokens(missing.len());
+        let mut missing = self.missing(Self::rank);
+        let is_demoted = |index: &&usize| self.thrifty.health().get(self.id(**index)).is_demoted();
+        let free = late.iter().filter(is_demoted).count();
+        let affordable = free + self.thrifty.take_tokens(missing.len().saturating_sub(free));
         if affordable < missing.len() {
             // Check again after other calls have added tokens. The minimum delay avoids a busy
             // loop.
@@ -141,14 +164,14 @@ impl NodeSelection {
             }
         }
         missing.truncate(affordable);
-        self.set_alarm();
+        self.set_timer();
         Poll::Ready(missing)
     }
 
     /// Returns the time at which a node that is awaited from `since` becomes late.
-    fn late_at(&self, index: usize, since: Instant, least: Duration) -> Option<Instant> {
-        let delay = self.thrifty.delay(self.configuration.node_at(index).id())?;
-        since.checked_add(delay.max(least))
+    fn late_at(&self, index: usize, since: Instant, min_delay: Duration) -> Option<Instant> {
+        let delay = self.thrifty.delay(self.id(index))?;
+        since.checked_add(delay.max(min_delay))
     }
 
     /// Returns the nodes that have not been contacted.
@@ -158,8 +181,8 @@ impl NodeSelection {
         rest.map(|(index, _)| index).collect()
     }
 
-    /// Returns the uncontacted nodes of the cheapest possible quorum, ranked by `latency`.
-    fn missing(&self, latency: impl Fn(&Self, usize) -> u64) -> Vec<usize> {
+    /// Returns the uncontacted nodes of the cheapest possible quorum, ranked by `rank`.
+    fn missing(&self, rank: impl Fn(&Self, usize) -> u64) -> Vec<usize> {
         let universe = self.thrifty.system().universe();
         let mut indices = vec![None; universe.len()];
         for (index, id) in self.configuration.node_ids().enumerate() {
@@ -173,7 +196,8 @@ impl NodeSelection {
                 Contact::Replied => Some(cost::REPLIED),
                 Contact::Waiting { late_at: None, .. } if self.thrifty.hedges() => Some(cost::LATE),
                 Contact::Waiting { .. } => Some(cost::WAITING),
-                Contact::None => Some(latency(self, index).saturating_add(cost::NOT_CONTACTED)),
+                Contact::None if self.is_avoided(*id) => Some(cost::DEMOTED),
+                Contact::None => Some(rank(self, index).saturating_add(cost::NOT_CONTACTED)),
                 Contact::Lost => None,
             }
         };
@@ -184,36 +208,64 @@ impl NodeSelection {
             .collect()
     }
 
-    fn latency(&self, index: usize) -> u64 {
-        let latency = self.configuration.node_at(index).latency();
+    /// Returns the node's position in the user's order, or else its latency in nanoseconds.
+    fn rank(&self, index: usize) -> u64 {
+        let node = self.configuration.node_at(index);
+        if let Some(position) = self.thrifty.position(node.id()) {
+            return position as u64;
+        }
+        let health = self.thrifty.health().get(node.id());
+        let latency = health.latency().or_else(|| node.latency());
         let latency = latency.unwrap_or_default();
-        u64::try_from(latency.as_nanos()).unwrap_or(cost::LATE / 2)
+        u64::try_from(latency.as_nanos()).unwrap_or(cost::MAX_RANK)
+    }
+
+    /// Demotes a pending node if it was overtaken by a later request, or has `timed_out`.
+    fn demote_if_unresponsive(&self, index: usize, timed_out: bool) {
+        let Contact::Waiting { since, .. } = self.nodes[index] else {
+            return;
+        };
+        let is_unresponsive = match self.newest_answered {
+            _ if !self.thrifty.hedges() => timed_out,
+            Some(newest) => timed_out || newest > since,
+            // All nodes are slow. Demoting them would exempt every hedge from the budget.
+            None => false,
+        };
+        if is_unresponsive {
+            self.thrifty.health().demote(self.id(index), since);
+        }
+    }
+
+    fn is_avoided(&self, node: NodeId) -> bool {
+        self.thrifty.health().get(node).is_avoided()
+    }
+
+    fn id(&self, index: usize) -> NodeId {
+        self.configuration.node_at(index).id()
     }
 
     fn index(&self, node: NodeId) -> Option<usize> {
         self.configuration.node_ids().position(|id| id == node)
     }
 
-    /// Sets the timer for the next node that becomes late.
-    fn set_alarm(&mut self) {
+    /// Sets the timer for the next hedged request.
+    fn set_timer(&mut self) {
         let late_at = self.nodes.iter().filter_map(|contact| match contact {
             Contact::Waiting { late_at, .. } => *late_at,
             _ => None,
         });
-        let late_at = late_at.min();
-        if self.alarm.as_ref().map(|(at, _)| *at) != late_at {
-            self.alarm = late_at.map(|at| (at, Deadline::at(at).timer()));
+        let late_at = late_at.chain(self.last_chance_at).min();
+        if self.timer.as_ref().map(|(at, _)| *at) != late_at {
+            self.timer = late_at.map(|at| (at, Deadline::at(at).timer()));
         }
     }
 }
 
 impl Drop for NodeSelection {
-    /// Records the unanswered waits as lower bounds on latency.
     fn drop(&mut self) {
-        for (id, contact) in self.configuration.node_ids().zip(&self.nodes) {
-            if let Contact::Waiting { since, .. } = contact {
-                self.thrifty.measure(id, since.elapsed());
-            }
+        let timed_out = self.deadline.has_passed();
+        for index in 0..self.nodes.len() {
+            self.demote_if_unresponsive(index, timed_out);
         }
     }
 }

@@ -167,7 +167,8 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         let cancel_rest = options.cancel_rest;
         let size = configuration.size();
         let thrifty = options.thrifty.take();
-        let selection = thrifty.map(|thrifty| NodeSelection::new(thrifty, configuration.clone()));
+        let selection = thrifty
+            .map(|thrifty| NodeSelection::new(thrifty, configuration.clone(), scope.deadline));
         let mut fan_out = FanOut::new::<M>(configuration, options, scope);
         let mut replies = if M::DESCRIPTOR.streams_replies() {
             Replies::streaming(size, fan_out.reply_limit())

@@ -58,6 +58,9 @@ impl<R: Message + Default + 'static> FanOut<R> {
         per_node: Option<&mut PerNode<M::Request>>,
         nodes: Recipients<'_>,
     ) -> Vec<NodeId> {
+        if self.contacted() > 0 {
+            self.envelope.refresh_timeout();
+        }
         self.requests
             .contact(request, per_node, nodes, &self.envelope)
     }

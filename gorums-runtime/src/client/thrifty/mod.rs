@@ -1,17 +1,19 @@
 //! Thrifty calls, which contact one quorum first, and the strategies that pick it.
 
+mod health;
 mod hedge;
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gorums_quorum::Quorums;
+use tokio::time::Instant;
 use tonic::Code;
 
+use self::health::Health;
 use self::hedge::{Budget, Delay};
 use crate::rpc::NodeId;
-use crate::util::{comma_separated, debug_is_text};
+use crate::util::{comma_separated, debug_fields, debug_is_text};
 
 /// A policy that sends a call to one quorum first, and to other nodes only when needed.
 ///
@@ -21,7 +23,14 @@ use crate::util::{comma_separated, debug_is_text};
 /// hedging (Dean and Barroso 2013). If all contacted nodes have answered and the call is still
 /// undecided, it contacts all remaining nodes.
 ///
-/// Otherwise, a thrifty call behaves like any other. Each node receives the request at most once,
+/// A hedged call that is undecided after half of its timeout also contacts all remaining nodes,
+/// regardless of the hedging delay and budget.
+///
+/// A node that stops replying is demoted when its replacement overtakes it or a call times out on
+/// it. Calls then avoid the node, except for single probes at intervals that grow to two seconds.
+/// Its next reply ends the demotion. Without hedging, a call that probes a hung node times out.
+///
+/// Otherwise, a thrifty call behaves like any other. Each node is contacted at most once,
 /// and a node that was not contacted counts as neither a reply nor a failure. Deadlines,
 /// interceptors and [`cancel_rest`](crate::CallOptions::cancel_rest) apply as usual. The method
 /// must be declared idempotent in its proto file; see
@@ -55,15 +64,28 @@ struct Shared {
     /// The error codes that cause a node to be replaced, or `None` for all codes.
     codes: Option<Box<[Code]>>,
     budget: Budget,
+    health: Health,
 }
 
 impl Thrifty {
-    /// Picks the quorum of `system` whose nodes have the lowest [latency](crate::Node::latency).
+    /// Picks the quorum of `system` whose nodes have the lowest latency.
+    ///
+    /// A node is ranked by the fastest of its last four replies to calls with this policy, so
+    /// neither an outlier nor a slow call of another kind displaces it. Before its first such
+    /// reply, it is ranked by [`Node::latency`](crate::Node::latency).
     ///
     /// An unmeasured node is treated as fast, so that it gets measured. One call in 64 picks a
     /// random quorum, so that previously slow nodes are measured again.
     pub fn fastest(system: &Quorums<NodeId>) -> Self {
         Self::with(system, Strategy::Fastest)
+    }
+
+    /// Picks the quorum of `system` whose nodes come earliest in `nodes`.
+    ///
+    /// Use this, for example, to prefer the local zone. Replacements follow the same order, and
+    /// nodes that are not listed come last.
+    pub fn in_order(system: &Quorums<NodeId>, nodes: impl IntoIterator<Item = NodeId>) -> Self {
+        Self::with(system, Strategy::InOrder(nodes.into_iter().collect()))
     }
 
     /// Picks a random quorum of `system` to spread the load.
@@ -94,6 +116,7 @@ impl Thrifty {
             delay: None,
             codes: None,
             budget: Budget::new(Budget::DEFAULT_TOKENS_PER_CALL, Budget::DEFAULT_MAX_TOKENS),
+            health: Health::default(),
         }))
     }
 
@@ -139,7 +162,8 @@ impl Thrifty {
     ///
     /// With the defaults, hedging adds at most one request per ten calls when all nodes are slow at
     /// once, instead of one per call. This follows gRPC's retry throttling (gRFC A6). Replacing a
-    /// failed node does not take a token.
+    /// failed or demoted node does not take a token, nor does contacting the remaining nodes after
+    /// half of the call's timeout.
     ///
     /// # Panics
     ///
@@ -159,6 +183,7 @@ impl Thrifty {
             delay: self.0.delay.as_ref().map(Delay::without_measurements),
             codes: self.0.codes.clone(),
             budget: self.0.budget.fresh(),
+            health: Health::default(),
         };
         change(&mut shared);
         Self(Arc::new(shared))
@@ -185,8 +210,23 @@ impl Thrifty {
         Some(self.0.delay.as_ref()?.of(node))
     }
 
-    /// Records the latency of `node`, or a lower bound if the node has not replied yet.
-    pub(crate) fn measure(&self, node: NodeId, latency: Duration) {
+    pub(crate) fn health(&self) -> &Health {
+        &self.0.health
+    }
+
+    /// Returns the position of `node` in the user's order, if the strategy has one.
+    pub(crate) fn position(&self, node: NodeId) -> Option<usize> {
+        let Strategy::InOrder(order) = &self.0.strategy else {
+            return None;
+        };
+        let position = order.iter().position(|id| *id == node);
+        Some(position.unwrap_or(order.len()))
+    }
+
+    /// Records a reply from `node` to a request that was sent at `sent_at`.
+    pub(crate) fn record_reply(&self, node: NodeId, sent_at: Instant) {
+        let latency = sent_at.elapsed();
+        self.0.health.record_reply(node, sent_at, latency);
         if let Some(delay) = &self.0.delay {
             delay.measure(node, latency);
         }
@@ -204,20 +244,17 @@ impl Thrifty {
     }
 }
 
-impl fmt::Debug for Thrifty {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Thrifty")
-            .field("system", &self.0.system)
-            .field("strategy", &self.0.strategy)
-            .field("delay", &self.0.delay)
-            .finish_non_exhaustive()
-    }
-}
+debug_fields!(Thrifty, |it| {
+    system: it.0.system,
+    strategy: it.0.strategy,
+    delay: it.0.delay,
+});
 
 /// A policy for selecting quorums.
 #[derive(Clone, Debug)]
 enum Strategy {
     Fastest,
+    InOrder(Arc<[NodeId]>),
     Uniform,
     Distribution(Arc<Distribution>),
 }
@@ -232,7 +269,7 @@ struct Distribution {
 /// The quorum selection for one call.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Pick<'a> {
-    Fastest,
+    Best,
     Any,
     These(&'a [NodeId]),
 }
@@ -292,7 +329,7 @@ impl Strategy {
     fn pick(&self) -> Pick<'_> {
         match self {
             Self::Fastest if fastrand::u8(..64) == 0 => Pick::Any,
-            Self::Fastest => Pick::Fastest,
+            Self::Fastest | Self::InOrder(_) => Pick::Best,
             Self::Uniform => Pick::Any,
             Self::Distribution(distribution) => {
                 Pick::These(distribution.at(fastrand::f64() * distribution.total))
