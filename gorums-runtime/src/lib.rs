@@ -170,8 +170,8 @@ pub mod calls {
     pub use crate::client::call::{
         Aggregated, Aggregation, AllReplies, CorrectableCall, Decide, Decided, Decision,
         FirstReply, MulticastCall, NodeCallFuture, NodeCallHandle, Outstanding, QuorumCallFuture,
-        QuorumCallHandle, QuorumOf, Responses, SuccessfulResponses, Tally, Threshold, WithNodeIds,
-        WithNodeIdsFuture,
+        QuorumCallHandle, QuorumOf, Responses, Rest, SuccessfulResponses, Tally, Threshold,
+        WithNodeIds, WithNodeIdsFuture,
     };
     pub use crate::rpc::Idempotent;
 }

@@ -152,7 +152,7 @@ impl<M: Method> AggregateCall<M> {
 
     /// Returns a stream of each node's reply or error.
     pub fn responses(self) -> Responses<M> {
-        Responses::new(self)
+        Responses::new(self.0)
     }
 
     fn decided_by<A>(self, aggregation: A) -> QuorumCall<Aggregated<M>, A>

@@ -9,7 +9,8 @@ use futures::FutureExt;
 use super::decide::{Decide, Decided};
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
 use super::not_a_future::not_a_future;
-use super::quorum_future::{FutureState, QuorumCallFuture, WithNodeIdsFuture};
+use super::quorum_future::{FutureState, QuorumCallFuture, RunningCall, WithNodeIdsFuture};
+use super::rest::Rest;
 use super::stub::{CallArgs, Caller};
 use super::task::CallTask;
 use crate::client::options::option_methods;
@@ -95,6 +96,37 @@ impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
     /// Also returns the nodes whose replies the quorum function saw.
     pub fn with_node_ids(self) -> WithNodeIds<M, Q> {
         WithNodeIds(self)
+    }
+
+    /// Runs the call, and returns its result together with a stream of the remaining responses.
+    ///
+    /// Use the [`Rest`] for read repair or hinted handoff.
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use gorums_runtime::errors::QuorumCallError;
+    /// # use gorums_runtime::{AggregateCall, Method};
+    /// # async fn example<M: Method>(write: AggregateCall<M>) -> Result<(), QuorumCallError> {
+    /// use futures::StreamExt;
+    ///
+    /// let write = write.with_timeout(Duration::from_secs(1)).majority();
+    /// let (replies, mut rest) = write.with_rest().await?;
+    /// tokio::spawn(async move {
+    ///     while let Some((node, response)) = rest.next().await {
+    ///         if let Err(error) = response {
+    ///             println!("node {node} may have missed the write: {error}");
+    ///         }
+    ///     }
+    /// });
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Fails in the same cases as awaiting the call.
+    pub async fn with_rest(self) -> Result<(M::Output, Rest<M::Reply>), QuorumCallError> {
+        RunningCall::run_with_rest(self).await
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::fmt;
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -18,6 +19,8 @@ use super::node_selection::NodeSelection;
 use super::poll_budget::PollBudget;
 use super::quorum::QuorumCall;
 use super::replies::{Replies, ReplyLimitExceeded};
+use super::responses::RunningResponses;
+use super::rest::Rest;
 use super::stub::CallArgs;
 use crate::client::fan_out::{
     CallKind, CallScope, FanOut, INLINE_NODES, NodeResponse, PerNode, Recipients,
@@ -88,11 +91,6 @@ impl<M: Decide<Q>, Q> FutureState<M, Q> {
         let _span = running.fan_out.scope.enter();
         let end = ready!(running.poll(cx));
         let outcome = running.end(end);
-        let ended = match &outcome {
-            Ok(_) => CallOutcome::Decided,
-            Err(error) => error.kind().into(),
-        };
-        running.fan_out.scope.end(ended);
         *self = Self::Ready(None);
         Poll::Ready(outcome)
     }
@@ -411,21 +409,45 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
                 if !self.cancel_rest {
                     self.fan_out.detach();
                 }
+                self.fan_out.scope.end(CallOutcome::Decided);
                 Ok((value, std::mem::take(&mut self.nodes)))
             }
-            Err(cause) => {
-                let unanswered = self.unanswered();
-                if cause.kind == QuorumCallErrorKind::DeadlineExceeded {
-                    self.errors.extend(self.fan_out.cancel_all(None));
-                }
-                let errors = std::mem::take(&mut self.errors);
-                let method = M::DESCRIPTOR.full_name();
-                let replied = std::mem::take(&mut self.nodes).into_vec();
-                let replies = std::mem::take(&mut self.replies);
-                let error = QuorumCallError::new(method, cause, replies.arrived(), errors)
-                    .with_contacted(self.fan_out.contacted());
-                Err(error.with_answers(replied, replies, unanswered))
-            }
+            Err(cause) => Err(self.end_undecided(cause)),
         }
+    }
+
+    #[cold]
+    fn end_undecided(&mut self, cause: Undecided) -> QuorumCallError {
+        let unanswered = self.unanswered();
+        if cause.kind == QuorumCallErrorKind::DeadlineExceeded {
+            self.errors.extend(self.fan_out.cancel_all(None));
+        }
+        self.fan_out.scope.end(cause.kind.into());
+        let errors = std::mem::take(&mut self.errors);
+        let method = M::DESCRIPTOR.full_name();
+        let replied = std::mem::take(&mut self.nodes).into_vec();
+        let replies = std::mem::take(&mut self.replies);
+        let error = QuorumCallError::new(method, cause, replies.arrived(), errors)
+            .with_contacted(self.fan_out.contacted());
+        error.with_answers(replied, replies, unanswered)
+    }
+
+    /// Runs `call` until it is decided, and returns its stragglers with the result.
+    pub(super) async fn run_with_rest(
+        call: QuorumCall<M, Q>,
+    ) -> Result<(M::Output, Rest<M::Reply>), QuorumCallError> {
+        let mut call = Self::start(call)?;
+        let decision = poll_fn(|cx| {
+            let _span = call.fan_out.scope.enter();
+            call.poll(cx).map_err(|cause| call.end_undecided(cause))
+        });
+        let value = decision.await?;
+        call.fan_out.scope.end_with_rest();
+        let rest = Rest {
+            errors: call.errors.into(),
+            stragglers: Box::new(RunningResponses::new::<M>(call.fan_out)),
+            cancel_on_drop: call.cancel_rest,
+        };
+        Ok((value, rest))
     }
 }

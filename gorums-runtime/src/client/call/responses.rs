@@ -7,7 +7,6 @@ use futures::{Stream, StreamExt};
 use prost::Message;
 use tonic::{Code, Status};
 
-use super::aggregate::AggregateCall;
 use super::poll_budget::PollBudget;
 use super::replies::Replies;
 use super::stub::CallArgs;
@@ -32,7 +31,7 @@ use crate::util::{catch_panic, debug_fields};
 /// ```no_run
 /// # use gorums_runtime::{AggregateCall, Method, NodeId};
 /// # use prost::Message;
-/// # async fn example<M: Method>(call: AggregateCall<M>, suspected: NodeId) {
+/// # async fn example<M: Method>(call: CallArgs<M::Request>, suspected: NodeId) {
 /// use std::future::ready;
 ///
 /// use futures::StreamExt;
@@ -65,14 +64,16 @@ pub struct Responses<M: Method>(ResponsesState<M>);
     reason = "boxing the running state would add an allocation to every call"
 )]
 enum ResponsesState<M: Method> {
-    Ready(Option<Box<AggregateCall<M>>>),
-    Running(RunningResponses<M>),
+    Ready(Option<Box<CallArgs<M::Request>>>),
+    Running(RunningResponses<M::Reply>),
     /// The call has finished, and these errors have not been yielded yet.
     Finished(Vec<NodeError>),
 }
 
-struct RunningResponses<M: Method> {
-    fan_out: FanOut<M::Reply>,
+/// A started call whose responses are yielded one by one.
+pub(super) struct RunningResponses<R> {
+    pub(super) fan_out: FanOut<R>,
+    streams_replies: bool,
     /// Whether a node failed because of the deadline.
     late: bool,
     budget: PollBudget,
@@ -85,7 +86,7 @@ type Response<R> = (NodeId, Result<R, NodeError>);
 type Next<R> = Result<Option<Response<R>>, Vec<NodeError>>;
 
 impl<M: Method> Responses<M> {
-    pub(super) fn new(call: AggregateCall<M>) -> Self {
+    pub(super) fn new(call: CallArgs<M::Request>) -> Self {
         Self(ResponsesState::Ready(Some(Box::new(call))))
     }
 
@@ -111,19 +112,28 @@ impl<M: Method> Responses<M> {
     }
 }
 
-impl<M: Method> RunningResponses<M> {
+impl<R: Message + Default + 'static> RunningResponses<R> {
+    pub(super) fn new<M: Method<Reply = R>>(fan_out: FanOut<R>) -> Self {
+        Self {
+            fan_out,
+            streams_replies: M::DESCRIPTOR.streams_replies(),
+            late: false,
+            budget: PollBudget::default(),
+        }
+    }
+
     /// Sends the requests.
     ///
     /// # Errors
     ///
     /// Returns an error for every node if the call is rejected or the per-node function panics.
-    fn start(call: AggregateCall<M>) -> Result<Self, Vec<NodeError>> {
+    fn start<M: Method<Reply = R>>(call: CallArgs<M::Request>) -> Result<Self, Vec<NodeError>> {
         let CallArgs {
             configuration,
             mut request,
             mut per_node,
             mut options,
-        } = call.0;
+        } = call;
         let kind = CallKind::Responses(&configuration);
         let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &options);
         let _span = scope.enter();
@@ -138,15 +148,11 @@ impl<M: Method> RunningResponses<M> {
             let error = |node: &Node| node.info().error(Status::internal(panic.to_string()));
             return Err(fan_out.configuration().nodes().map(error).collect());
         }
-        Ok(Self {
-            fan_out,
-            late: false,
-            budget: PollBudget::default(),
-        })
+        Ok(Self::new::<M>(fan_out))
     }
 
     /// Polls for the next response. Responses that are ready when the deadline passes still count.
-    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Next<M::Reply>> {
+    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Next<R>> {
         let _span = self.fan_out.scope.enter();
         let deadline = self.fan_out.scope.deadline;
         if self.budget.is_exhausted() {
@@ -169,7 +175,7 @@ impl<M: Method> RunningResponses<M> {
             let Some(outcome) = arrived.transpose() else {
                 continue;
             };
-            if M::DESCRIPTOR.streams_replies()
+            if self.streams_replies
                 && let Ok(reply) = &outcome
             {
                 self.budget.consume(reply.encoded_len());
@@ -214,7 +220,7 @@ impl<M: Method> Stream for Responses<M> {
                     let Some(call) = call.take() else {
                         return Poll::Ready(None);
                     };
-                    match RunningResponses::start(*call) {
+                    match RunningResponses::start::<M>(*call) {
                         Ok(running) => {
                             self.0 = ResponsesState::Running(running);
                             continue;

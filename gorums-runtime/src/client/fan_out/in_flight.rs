@@ -405,6 +405,9 @@ impl InFlight {
                 let status = status.cloned().unwrap_or_else(|| self.late(index));
                 if self.cancel(index) {
                     errors.push(self.node(index).fail(self.sent, status));
+                } else {
+                    // The node is not at fault, but the caller still needs an outcome for it.
+                    errors.push(self.node(index).info().error(status));
                 }
             }
         }

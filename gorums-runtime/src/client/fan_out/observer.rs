@@ -1,6 +1,7 @@
 //! Reports the progress of a call to its interceptors and metrics.
 
 use std::any::Any;
+use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::Status;
@@ -19,6 +20,8 @@ pub(crate) struct CallObserver {
 
 struct Watches {
     started: Instant,
+    /// The duration of the call, if it was decided before the watches end.
+    decided_after: Option<Duration>,
     /// Ordered from outermost to innermost.
     watches: Vec<Box<dyn CallWatch>>,
 }
@@ -46,6 +49,7 @@ impl CallObserver {
                 let empty = || {
                     Box::new(Watches {
                         started,
+                        decided_after: None,
                         watches: Vec::new(),
                     })
                 };
@@ -95,6 +99,17 @@ impl CallObserver {
         }
     }
 
+    /// Moves the interceptors to a new observer, which will report the call as decided now.
+    pub(super) fn split_off_decided(&mut self) -> Self {
+        if let Some(watches) = &mut self.watches {
+            watches.decided_after = Some(watches.started.elapsed());
+        }
+        Self {
+            watches: self.watches.take(),
+            meter: CallMeter::default(),
+        }
+    }
+
     /// Reports the outcome of the call. Only the first report counts.
     #[inline]
     pub(crate) fn end(&mut self, outcome: CallOutcome) {
@@ -126,7 +141,10 @@ impl Watches {
     }
 
     fn end(&mut self, outcome: CallOutcome) {
-        let elapsed = self.started.elapsed();
+        let (outcome, elapsed) = match self.decided_after {
+            Some(elapsed) => (CallOutcome::Decided, elapsed),
+            None => (outcome, self.started.elapsed()),
+        };
         for watch in self.watches.iter_mut().rev() {
             // The result of the call is final, so a panic can no longer fail it.
             let _ = catch_panic(|| watch.end(outcome, elapsed));

@@ -234,6 +234,15 @@ impl CallScope {
         self.observer.end(outcome);
         self.span.end(outcome);
     }
+
+    /// Ends a decided call whose remaining responses will still be read. The interceptors must be
+    /// able to reject those too, so they learn of the decision only at the next [`end`](Self::end).
+    pub(crate) fn end_with_rest(&mut self) {
+        let interceptors = self.observer.split_off_decided();
+        self.end(CallOutcome::Decided);
+        self.observer = interceptors;
+        self.parent_cancelled = ParentCancelled::new(None);
+    }
 }
 
 impl<'a> CallKind<'a> {
