@@ -140,7 +140,7 @@ pub use client::node::{Node, NodeChannel};
 pub use client::node_state::{
     Connectivity, ConnectivityEvent, ConnectivityEvents, NodeConnectivity,
 };
-pub use client::options::CallOptions;
+pub use client::options::{CallOptions, Retry};
 pub use client::thrifty::Thrifty;
 pub use net::dial::Backoff;
 pub use net::io::Connection;

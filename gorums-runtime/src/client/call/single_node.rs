@@ -14,7 +14,7 @@ use tonic::Status;
 use super::not_a_future::not_a_future;
 use super::stub::NodeCaller;
 use super::task::CallTask;
-use crate::client::fan_out::{CallKind, CallScope};
+use crate::client::fan_out::{Attempts, CallKind, CallScope, retry_id};
 use crate::client::grpc::{EncodedRequest, upload};
 use crate::client::nested::{BlockingCall, ParentCancelled};
 use crate::client::node::Node;
@@ -139,7 +139,7 @@ impl<M: Method> NodeCall<M> {
         let Self {
             node,
             mut request,
-            stream,
+            mut stream,
             mut options,
         } = self;
         let kind = CallKind::Node(&node);
@@ -151,44 +151,60 @@ impl<M: Method> NodeCall<M> {
                 .map_err(|rejection| rejection.error(&node))?;
         }
         let is_upload = stream.is_some();
-        let (sent, deadline) = (scope.started_at, scope.deadline);
-        let outcome = {
-            let envelope = Envelope::with_timeout::<M>(options.metadata, deadline, sent);
-            let number = node.stream().call_ids().call();
-            let is_on_stream = !is_upload && node.transport() == Transport::NodeStream;
-            let mut call = pin!(if is_on_stream {
-                Either::Left(exchange_on_stream::<M>(&node, number, &request, &envelope))
-            } else {
-                // Boxed, because this future would make every call several times larger.
-                Either::Right(exchange::<M>(&node, stream, &request, &envelope).boxed())
-            });
-            // `tokio::select!` yields without sending the request if the task's cooperative budget
-            // is exhausted, which would let later calls overtake this one.
-            poll_fn(|cx| {
+        let (mut sent, deadline) = (scope.started_at, scope.deadline);
+        let mut attempts = options
+            .retry_for(&M::DESCRIPTOR)
+            .map(|policy| Box::new(Attempts::new(policy)));
+        let mut envelope = Envelope::with_timeout::<M>(options.metadata, deadline, sent);
+        let mut number = node.stream().call_ids().call();
+        let mut outcome = loop {
+            let outcome = {
+                let is_on_stream = !is_upload && node.transport() == Transport::NodeStream;
+                let mut call = pin!(if is_on_stream {
+                    Either::Left(exchange_on_stream::<M>(&node, number, &request, &envelope))
+                } else {
+                    // Boxed, because this future would make every call several times larger.
+                    Either::Right(exchange::<M>(&node, stream.take(), &request, &envelope).boxed())
+                });
+                // `tokio::select!` yields without sending the request if the task's cooperative budget
+                // is exhausted, which would let later calls overtake this one.
+                poll_fn(|cx| {
+                    let _span = scope.enter();
+                    if let Poll::Ready(outcome) = call.as_mut().poll(cx) {
+                        return Poll::Ready(outcome);
+                    }
+                    if scope.poll_deadline(cx).is_ready() {
+                        return Poll::Ready(Err(if is_on_stream {
+                            node.stream().deadline_status(number, sent)
+                        } else {
+                            node.channels().deadline_status()
+                        }));
+                    }
+                    scope
+                        .poll_parent_cancelled(cx)
+                        .map(|()| Err(ParentCancelled::status()))
+                })
+                .await
+            };
+            let outcome = {
                 let _span = scope.enter();
-                if let Poll::Ready(outcome) = call.as_mut().poll(cx) {
-                    return Poll::Ready(outcome);
+                if is_upload {
+                    // The duration of an upload is not a latency sample.
+                    outcome.map_err(|status| node.info().fail(sent, status))
+                } else {
+                    node.observe(sent, outcome)
                 }
-                if scope.poll_deadline(cx).is_ready() {
-                    return Poll::Ready(Err(if is_on_stream {
-                        node.stream().deadline_status(number, sent)
-                    } else {
-                        node.channels().deadline_status()
-                    }));
-                }
-                scope
-                    .poll_parent_cancelled(cx)
-                    .map(|()| Err(ParentCancelled::status()))
-            })
-            .await
+            };
+            let (Some(attempts), Err(status)) = (&mut attempts, &outcome) else {
+                break outcome;
+            };
+            if let Err(status) = back_off(attempts, &node, status, &mut scope).await {
+                break Err(attempts.final_status(status));
+            }
+            (sent, number) = (Instant::now(), retry_id(&node, number));
+            envelope.refresh_timeout();
         };
         let _span = scope.enter();
-        let mut outcome = if is_upload {
-            // The duration of an upload is not a latency sample.
-            outcome.map_err(|status| node.info().fail(sent, status))
-        } else {
-            node.observe(sent, outcome)
-        };
         if outcome.is_ok() {
             scope.record_reply(node.id());
         }
@@ -204,6 +220,26 @@ impl<M: Method> NodeCall<M> {
         );
         outcome
     }
+}
+
+/// Waits for the next attempt after a failure with `status`. If there is none, returns the status
+/// that ends the call.
+async fn back_off(
+    attempts: &mut Attempts,
+    node: &Node,
+    status: &Status,
+    scope: &mut CallScope,
+) -> Result<(), Status> {
+    if !attempts.schedule(node, status, scope.deadline) {
+        return Err(status.clone());
+    }
+    poll_fn(|cx| {
+        if scope.poll_parent_cancelled(cx).is_ready() {
+            return Poll::Ready(Err(ParentCancelled::status()));
+        }
+        attempts.poll_due(cx).map(Ok)
+    })
+    .await
 }
 
 /// Sends the request or request stream over plain gRPC and waits for the reply.

@@ -11,16 +11,17 @@ use tonic::Status;
 
 use super::encoded::Encoded;
 use super::grpc::{Rpc, Rpcs, finish};
+use super::retries::Retries;
 use crate::client::configuration::Configuration;
 use crate::client::grpc::EncodedReply;
 use crate::client::nested::BlockingCall;
 use crate::client::node::{Node, same_server};
 use crate::client::node_state::NodeError;
-use crate::client::options::ReplyLimit;
+use crate::client::options::{ReplyLimit, Retry};
 use crate::client::stream::{Event, EventBatch, Origin, Reply, ReplyChannel, Request};
 use crate::observe::telemetry;
 use crate::rpc::status::never_sent;
-use crate::rpc::{Deadline, Envelope, MethodDescriptor, NodeId, ServerId, Transport};
+use crate::rpc::{Deadline, Envelope, NodeId, ServerId, Transport};
 use crate::wire::{CallNumber, Payload};
 
 /// The requests of one call, on either transport.
@@ -34,8 +35,10 @@ pub(super) struct InFlight {
     streams_replies: bool,
     /// The number of nodes contacted so far.
     contacted: usize,
-    /// The call id, which is the same on all node streams.
+    /// The call id of the first attempt, which is the same on all node streams.
     number: CallNumber,
+    /// Set if the call has a retry policy. A node stays pending while it backs off.
+    retries: Option<Box<Retries>>,
     source: Source,
     /// Events taken from the reply channel but not yet processed.
     events: EventBatch,
@@ -63,10 +66,11 @@ impl InFlight {
     /// Allocates a call id without sending anything. Latency is measured from `sent`.
     pub(super) fn new(
         configuration: Configuration,
-        method: &'static MethodDescriptor,
-        deadline: Deadline,
+        envelope: &Envelope,
+        retry: Option<Retry>,
         sent: Instant,
     ) -> Self {
+        let (method, deadline) = (envelope.method, envelope.deadline);
         let nodes = configuration.size();
         let (limit, number) = match configuration.any_node() {
             Some(node) => {
@@ -87,6 +91,8 @@ impl InFlight {
             streams_replies: method.streams_replies(),
             contacted: 0,
             number,
+            retries: retry
+                .map(|policy| Box::new(Retries::new(policy, envelope.clone(), number, nodes))),
             source,
             events,
             is_pending: SmallVec::from_elem(false, nodes),
@@ -122,6 +128,9 @@ impl InFlight {
             return Vec::new();
         };
         let Some(per_node) = per_node else {
+            if let Some(retries) = &mut self.retries {
+                retries.retain(request, nodes.indices(self.configuration.size()));
+            }
             self.send_all(&Encoded::new(first, self.number, request, envelope), nodes);
             return Vec::new();
         };
@@ -130,6 +139,10 @@ impl InFlight {
             let node = self.node(index);
             match per_node(request, node.id()) {
                 Some(request) => {
+                    if let Some(retries) = &mut self.retries {
+                        retries.retain(&request, [index]);
+                    }
+
                     let request = Encoded::new(self.node(0), self.number, &request, envelope);
                     self.send(&request, index, sent_at);
                 }
@@ -176,7 +189,7 @@ impl InFlight {
     fn enqueue(&self, request: &Encoded, index: usize, sent_at: Instant) -> Result<(), Status> {
         let node = self.node(index);
         match (&self.source, request) {
-            (Source::NodeStreams(channel), Encoded::NodeStream(_, frame)) => {
+            (Source::NodeStreams(channel), Encoded::NodeStream(id, frame)) => {
                 let frame = frame.as_ref().map_err(Status::clone)?;
                 let stream = node.stream();
                 if !stream.call_ids().is(self.node(0).stream().call_ids()) {
@@ -184,7 +197,7 @@ impl InFlight {
                     return Err(Status::failed_precondition(text));
                 }
                 let request = Request::new(channel, index, sent_at, self.streams_replies);
-                stream.send(frame, Origin::Call(self.number, request))
+                stream.send(frame, Origin::Call(*id, request))
             }
             (Source::Grpc(rpcs), Encoded::Grpc(request)) => {
                 let request = request.clone();
@@ -202,15 +215,82 @@ impl InFlight {
         }
     }
 
+    /// Returns the call id of the latest attempt for the node at `index`.
+    #[inline]
+    fn id(&self, index: usize) -> CallNumber {
+        let retries = self.retries.as_deref();
+        retries.map_or(self.number, |retries| retries.nodes[index].id)
+    }
+
     fn node(&self, index: usize) -> &Node {
         self.configuration.node_at(index)
     }
 
     /// Polls for the next response and its node index. Returns `None` if no request is pending.
+    #[inline]
     pub(super) fn poll_next(
         &mut self,
         cx: &mut Context<'_>,
     ) -> Poll<Option<(usize, NodeResponse<Reply>)>> {
+        if self.retries.is_some() {
+            self.poll_with_retries(cx)
+        } else {
+            self.poll_attempt(cx)
+        }
+    }
+
+    /// Polls for the next response that is not a retryable failure.
+    #[cold]
+    fn poll_with_retries(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<(usize, NodeResponse<Reply>)>> {
+        loop {
+            self.send_due_retries(cx);
+            let (index, error) = match ready!(self.poll_attempt(cx)) {
+                Some((index, Err(error))) => (index, error),
+                // No RPC is running, but some nodes are backing off.
+                None if self.pending_count > 0 => return Poll::Pending,
+                next => return Poll::Ready(next),
+            };
+            let node = self.configuration.node_at(index);
+            if let Some(retries) = &mut self.retries
+                && retries.nodes[index]
+                    .attempts
+                    .schedule(node, error.status(), self.deadline)
+            {
+                self.is_pending[index] = true;
+                self.pending_count += 1;
+            } else {
+                let status = self.final_status(index, error.into_status());
+                return Poll::Ready(Some((index, Err(node.info().error(status)))));
+            }
+        }
+    }
+
+    fn send_due_retries(&mut self, cx: &mut Context<'_>) {
+        for index in 0..self.is_pending.len() {
+            let node = self.configuration.node_at(index);
+            if self.is_pending[index]
+                && let Some(retries) = &mut self.retries
+                && let Poll::Ready(request) = retries.poll_due(index, node, cx)
+                && let Err(status) = self.enqueue(&request, index, Instant::now())
+            {
+                self.unsent.push((index, never_sent(&status)));
+            }
+        }
+    }
+
+    /// Adjusts the status of a node's last attempt to account for its earlier attempts.
+    fn final_status(&self, index: usize, status: Status) -> Status {
+        match &self.retries {
+            Some(retries) => retries.nodes[index].attempts.final_status(status),
+            None => status,
+        }
+    }
+
+    /// Polls for the outcome of the next attempt to finish.
+    fn poll_attempt(&mut self, cx: &mut Context<'_>) -> Poll<Option<(usize, NodeResponse<Reply>)>> {
         if self.pending_count == 0 {
             return Poll::Ready(None);
         }
@@ -328,7 +408,7 @@ impl InFlight {
         let mut pending = self.pending();
         match (pending.next(), pending.next()) {
             (Some((index, node)), None) if node.stream().is_blocked_by(blocking, self.sent) => {
-                node.stream().cancel(self.number);
+                node.stream().cancel(self.id(index));
                 Poll::Ready((index, Event::Failed(BlockingCall::status())))
             }
             _ => Poll::Pending,
@@ -381,7 +461,7 @@ impl InFlight {
     /// Cancels the request to a node. Returns whether it was still unanswered.
     fn cancel(&mut self, index: usize) -> bool {
         let Source::Grpc(rpcs) = &mut self.source else {
-            return self.node(index).stream().cancel(self.number);
+            return self.node(index).stream().cancel(self.id(index));
         };
         let rpc = rpcs.iter_mut().find(|rpc| rpc.index == index);
         rpc.is_some_and(|rpc| rpc.replies.take().is_some())
@@ -392,7 +472,7 @@ impl InFlight {
         let node = self.node(index);
         match self.source {
             Source::Grpc(_) => node.channels().deadline_status(),
-            _ => node.stream().deadline_status(self.number, self.sent),
+            _ => node.stream().deadline_status(self.id(index), self.sent),
         }
     }
 
@@ -403,6 +483,7 @@ impl InFlight {
         for index in 0..self.is_pending.len() {
             if std::mem::take(&mut self.is_pending[index]) {
                 let status = status.cloned().unwrap_or_else(|| self.late(index));
+                let status = self.final_status(index, status);
                 if self.cancel(index) {
                     errors.push(self.node(index).fail(self.sent, status));
                 } else {
@@ -425,8 +506,8 @@ impl InFlight {
             Source::Grpc(rpcs) => return self.detach_rpcs(*rpcs),
             Source::None => return,
         };
-        for (_, node) in self.pending() {
-            node.stream().detach(self.number, self.deadline);
+        for (index, node) in self.pending() {
+            node.stream().detach(self.id(index), self.deadline);
         }
         // No more events can arrive, so record those that are buffered.
         loop {
@@ -467,8 +548,8 @@ impl InFlight {
 impl Drop for InFlight {
     fn drop(&mut self) {
         if let Source::NodeStreams(_) = self.source {
-            for (_, node) in self.pending() {
-                node.stream().cancel(self.number);
+            for (index, node) in self.pending() {
+                node.stream().cancel(self.id(index));
             }
         }
     }

@@ -4,10 +4,12 @@ mod encoded;
 mod grpc;
 mod in_flight;
 mod observer;
+mod retries;
 mod scope;
 
 pub(crate) use encoded::Encoded;
 pub(crate) use in_flight::{INLINE_NODES, NodeResponse, PerNode, Recipients};
+pub(crate) use retries::{Attempts, retry_id};
 pub(crate) use scope::{CallKind, CallScope, Rejection};
 
 use std::marker::PhantomData;
@@ -42,10 +44,12 @@ impl<R: Message + Default + 'static> FanOut<R> {
         scope: CallScope,
     ) -> Self {
         let (deadline, now) = (scope.deadline, scope.started_at);
+        let retry = options.retry_for(&M::DESCRIPTOR);
+        let envelope = Envelope::new::<M>(options.metadata, deadline, now);
         Self {
-            requests: InFlight::new(configuration, &M::DESCRIPTOR, deadline, now),
+            requests: InFlight::new(configuration, &envelope, retry, now),
             scope,
-            envelope: Envelope::new::<M>(options.metadata, deadline, now),
+            envelope,
             reply: PhantomData,
         }
     }

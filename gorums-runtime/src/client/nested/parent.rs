@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, MaybeDone, maybe_done};
 use pin_project_lite::pin_project;
 use tonic::Status;
 use tracing::Span;
@@ -108,13 +108,13 @@ impl Drop for PanicGuard<'_> {
     }
 }
 
-/// A future that completes when the parent call is cancelled.
-pub(crate) struct ParentCancelled(Option<BoxFuture<'static, ()>>);
+/// A future that completes when the parent call is cancelled, and stays ready afterwards.
+pub(crate) struct ParentCancelled(Option<MaybeDone<BoxFuture<'static, ()>>>);
 
 impl ParentCancelled {
     /// Watches `parent`. Without a parent, the future never completes.
     pub(crate) fn new(parent: Option<Arc<dyn ParentCall>>) -> Self {
-        Self(parent.map(ParentCall::abandoned))
+        Self(parent.map(|parent| maybe_done(parent.abandoned())))
     }
 
     /// Returns the status for a nested call whose parent was cancelled.

@@ -7,9 +7,10 @@ use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 
 use super::interceptor::{ClientInterceptor, ClientInterceptors};
+use super::retry::Retry;
 use crate::client::nested::{self, ParentCall, ParentCancelled};
 use crate::client::thrifty::Thrifty;
-use crate::rpc::Deadline;
+use crate::rpc::{Deadline, MethodDescriptor};
 use crate::util::{debug_fields, metadata_keys};
 
 /// The metadata key that selects a group.
@@ -45,6 +46,7 @@ pub struct CallOptions {
     pub(crate) cancel_rest: bool,
     pub(crate) is_independent: bool,
     pub(crate) never_shed: bool,
+    retry: Option<Arc<Retry>>,
     /// These run inside the manager's interceptors.
     pub(crate) interceptors: ClientInterceptors,
     /// Valid only for idempotent methods.
@@ -57,6 +59,7 @@ debug_fields!(CallOptions, |it| {
     cancel_rest: it.cancel_rest,
     is_independent: it.is_independent,
     never_shed: it.never_shed,
+    retry: it.retry,
     interceptors: it.interceptors,
     thrifty: it.thrifty,
 });
@@ -109,6 +112,15 @@ impl CallOptions {
     /// and is cancelled with the parent.
     pub fn independent(mut self) -> Self {
         self.is_independent = true;
+        self
+    }
+
+    /// Retries failed requests to individual nodes. See [`Retry`].
+    ///
+    /// This has no effect on methods that are not declared idempotent, so it can be set for a whole
+    /// service.
+    pub fn with_retry(mut self, retry: Retry) -> Self {
+        self.retry = Some(Arc::new(retry));
         self
     }
 
@@ -186,6 +198,14 @@ impl CallOptions {
         self.parent().is_some_and(|parent| parent.is_abandoned())
     }
 
+    /// Returns the retry policy, if there is one and `method` is safe to retry.
+    #[inline]
+    pub(crate) fn retry_for(&self, method: &MethodDescriptor) -> Option<Retry> {
+        let is_unary = !method.streams_requests() && !method.streams_replies();
+        let retry = self.retry.as_deref().copied();
+        retry.filter(|_| is_unary && method.is_idempotent())
+    }
+
     /// Returns the call that the current handler serves, unless these options are independent.
     #[inline]
     fn parent(&self) -> Option<Arc<dyn ParentCall>> {
@@ -246,6 +266,17 @@ macro_rules! option_methods {
         /// [`CallOptions::independent`](crate::CallOptions::independent).
         pub fn independent(mut self) -> Self {
             self.$($options)+ = self.$($options)+.independent();
+            self
+        }
+
+        /// Retries failed requests to individual nodes. See [`Retry`](crate::Retry).
+        ///
+        /// This compiles only for methods that are declared idempotent.
+        pub fn with_retry(mut self, retry: crate::Retry) -> Self
+        where
+            M: crate::rpc::Idempotent,
+        {
+            self.$($options)+ = self.$($options)+.with_retry(retry);
             self
         }
 

@@ -3,8 +3,10 @@
 mod call;
 mod interceptor;
 mod message;
+mod retry;
 
 pub use call::CallOptions;
 pub(crate) use call::{GROUP, option_methods};
 pub use interceptor::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 pub(crate) use message::{BufferedReplies, MessageOptions, ReplyLimit};
+pub use retry::Retry;

@@ -1,0 +1,63 @@
+//! The policy for retrying a failed request to one node.
+
+use tonic::Code;
+
+use crate::net::dial::Backoff;
+
+/// A policy that resends a failed request to the same node, within one call.
+///
+/// Each node is retried independently, with exponential back-off. The quorum function and the
+/// interceptors see only the node's final outcome, and a [thrifty](crate::Thrifty) call treats the
+/// node as slow until then. Retries stop when the call ends, unless it uses
+/// [`with_rest`](crate::QuorumCall::with_rest), and when the next one would miss the deadline.
+///
+/// A node may handle a retried request more than once, and after requests of later calls.
+/// Therefore, only methods with `option idempotency_level = IDEMPOTENT` or `NO_SIDE_EFFECTS` are
+/// retried. One-way calls, streaming calls and calls shed by admission control are never retried.
+///
+/// ```
+/// use gorums_runtime::tonic::Code;
+/// use gorums_runtime::{CallOptions, Retry};
+///
+/// let retry = Retry::attempts(3).on([Code::Unavailable, Code::Aborted]);
+/// let options = CallOptions::new().with_retry(retry);
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[must_use = "a policy has no effect until it is passed to `with_retry`"]
+pub struct Retry {
+    pub(crate) max_attempts: u32,
+    pub(crate) backoff: Backoff,
+    /// A bit set of the retryable codes.
+    codes: u32,
+}
+
+impl Retry {
+    /// Sends a request up to `max_attempts` times in total while it fails with `Unavailable`, with
+    /// the default [`Backoff`]. A value of 0 or 1 disables retries.
+    pub fn attempts(max_attempts: u32) -> Self {
+        Self {
+            max_attempts,
+            backoff: Backoff::default(),
+            codes: bit(Code::Unavailable),
+        }
+    }
+
+    /// Sets the delay between attempts.
+    pub fn with_backoff(self, backoff: Backoff) -> Self {
+        Self { backoff, ..self }
+    }
+
+    /// Replaces the status codes that cause a retry.
+    pub fn on(self, codes: impl IntoIterator<Item = Code>) -> Self {
+        let codes = codes.into_iter().fold(0, |set, code| set | bit(code));
+        Self { codes, ..self }
+    }
+
+    pub(crate) fn applies_to(&self, code: Code) -> bool {
+        self.codes & bit(code) != 0
+    }
+}
+
+fn bit(code: Code) -> u32 {
+    1 << code as u32
+}
