@@ -63,6 +63,13 @@ impl Admission {
     }
 }
 
+/// A clone starts without limits, because a cloned builder may connect to another cluster.
+impl Clone for Admission {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
+}
+
 impl Limiters {
     fn get(&mut self, method: &'static str, destination: Destination) -> Arc<Mutex<Limiter>> {
         if self.by_call.len() > self.retained + MAX_IDLE_LIMITERS {

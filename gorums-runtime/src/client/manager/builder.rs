@@ -13,6 +13,7 @@ use tonic::transport::Endpoint;
 use super::Manager;
 use super::error::ManagerError;
 use super::pool::{Destination, Dialer, check_distinct};
+use crate::client::admission::Admission;
 use crate::client::node::{Aliases, Limits, Shared};
 use crate::client::node_state::{Connections, Reports};
 use crate::client::options::{ClientInterceptor, MessageOptions, ReplyLimit};
@@ -594,7 +595,7 @@ impl ManagerBuilder {
     /// directly. The limit is at least one call. One-way and streaming calls are never shed. Exempt
     /// long polls and heartbeats with [`CallOptions::never_shed`](crate::CallOptions::never_shed).
     pub fn admission_control(mut self) -> Self {
-        self.messages.admission = Some(Arc::default());
+        self.messages.admission = Some(Admission::default());
         self
     }
 

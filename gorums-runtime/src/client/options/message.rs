@@ -1,6 +1,5 @@
 //! Options and limits for sending and receiving messages.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use http::HeaderMap;
@@ -31,7 +30,7 @@ pub(crate) struct MessageOptions {
     pub(crate) interceptors: ClientInterceptors,
     pub(crate) meter: ClientMeter,
     /// `None` unless admission control is enabled.
-    pub(crate) admission: Option<Arc<Admission>>,
+    pub(crate) admission: Option<Admission>,
 }
 
 impl MessageOptions {
