@@ -114,7 +114,7 @@ impl Driver {
     pub(super) async fn keep_open(self: &Arc<Self>) {
         loop {
             let wait = async {
-                self.opener.until_next_attempt().await;
+                self.opener.channels.until_next_attempt().await;
                 self.failures.until_next_attempt().await;
             };
             tokio::select! {
@@ -174,7 +174,7 @@ impl Driver {
     /// Opens `stream`, and delivers the messages on it until it ends.
     async fn run(self: &Arc<Self>, stream: StreamNumber) -> StreamEnd {
         let follows = self.state.lock().has_draining();
-        let goaway = self.opener.retired();
+        let goaway = self.opener.channels.goaway();
         let start = Instant::now();
         let body = QueueBody::new(Arc::clone(&self.state), stream);
         let (mut reverse, replies) = self.reverse_calls().unzip();

@@ -194,11 +194,12 @@ impl NodeStream {
 
     /// Returns `true` if the given handler of this process blocks a call sent to this node at
     /// `sent`. That is a self-deadlock, so the node must be this process.
-    pub(crate) fn is_blocked_by(&self, turn: BlockingCall, sent: Instant) -> bool {
-        let keeps = |blocker: Blocker| blocker.limit.is_none() && blocker.number == turn.number;
-        turn.caller == self.0.info.id
+    pub(crate) fn is_blocked_by(&self, handler: BlockingCall, sent: Instant) -> bool {
+        let is_handler =
+            |blocker: Blocker| blocker.limit.is_none() && blocker.number == handler.number;
+        handler.caller == self.0.info.id
             && self.is_to_itself()
-            && self.0.blocked.since(sent).is_some_and(keeps)
+            && self.0.blocked.since(sent).is_some_and(is_handler)
     }
 
     /// Returns `true` if the node is this process.
@@ -215,7 +216,7 @@ impl NodeStream {
 
     /// Skips the remaining back-off, because the node is known to be up.
     pub(crate) fn retry_now(&self) {
-        self.0.opener.hurry();
+        self.0.opener.channels.retry_now();
         self.0.failures.retry_now();
         self.0.backoff_skipped.notify_waiters();
     }

@@ -30,7 +30,7 @@ use crate::wire::{
 /// Opens successive streams to one node.
 #[derive(Debug)]
 pub(super) struct Opener {
-    channels: Channels,
+    pub(super) channels: Channels,
     /// Replaces the dialed connection if the node is a client of this process.
     reverse_stream: Option<ReverseStream>,
     options: Arc<MessageOptions>,
@@ -134,26 +134,6 @@ impl Opener {
         )
     }
 
-    /// Returns a future that is ready when the node retires the connection.
-    pub(super) fn retired(&self) -> impl Future<Output = ()> + Send + use<> {
-        self.channels.goaway()
-    }
-
-    /// Waits until a connection may be attempted again.
-    pub(super) async fn until_next_attempt(&self) {
-        self.channels.until_next_attempt().await;
-    }
-
-    /// Allows the next attempt to connect now.
-    pub(super) fn hurry(&self) {
-        self.channels.retry_now();
-    }
-
-    /// Gives up the connection, because another stream on it would be as silent.
-    pub(super) fn give_up_connection(&self) {
-        self.channels.abort();
-    }
-
     /// Returns the size limit for replies.
     pub(super) fn max_message_size(&self) -> MessageSize {
         self.options.max_message_size
@@ -192,7 +172,7 @@ impl Opener {
             return Ok(opened.await);
         };
         tokio::time::timeout(timeout, opened).await.map_err(|_| {
-            self.give_up_connection();
+            self.channels.abort();
             Status::unavailable(format!("the node did not open a stream within {timeout:?}"))
         })
     }

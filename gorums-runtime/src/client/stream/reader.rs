@@ -62,7 +62,8 @@ impl Reader<'_> {
             } = self;
             let more = poll_fn(|cx| match messages.poll_more(cx) {
                 Poll::Pending => keepalive.poll(messages.received_at(), cx).map(|status| {
-                    self.driver.opener.give_up_connection();
+                    // Another stream on this connection would be just as silent.
+                    self.driver.opener.channels.abort();
                     Err(status)
                 }),
                 more => more,
