@@ -333,7 +333,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
             Err(ReplyLimitExceeded(limit)) => {
                 let status = Status::resource_exhausted(format!(
                     "too many buffered replies from the node: the limit is {} replies or {} bytes (reply_limit)",
-                    limit.replies, limit.bytes
+                    limit.messages, limit.bytes
                 ));
                 let error = self.fan_out.fail_node(node, status)?;
                 return self.fail(error);

@@ -4,8 +4,9 @@ use std::collections::{HashMap, HashSet, VecDeque};
 
 use gorums_quorum::{NodeSet, QuorumSystem, Universe};
 
-use crate::client::options::{BufferedReplies, ReplyLimit};
+use crate::client::options::BufferedReplies;
 use crate::rpc::NodeId;
+use crate::wire::Capacity;
 
 /// The replies of a call so far, with their senders, in arrival order.
 ///
@@ -82,7 +83,7 @@ struct Senders {
 /// The buffer accounting for streamed replies.
 #[derive(Clone, Debug)]
 struct Streams {
-    limit: ReplyLimit,
+    limit: Capacity,
     /// The size of each reply in bytes, in arrival order.
     sizes: VecDeque<usize>,
     /// The buffer usage of each node that has replied.
@@ -91,7 +92,7 @@ struct Streams {
 
 /// The error for a node that has exceeded the limit on buffered replies.
 #[derive(Debug)]
-pub(crate) struct ReplyLimitExceeded(pub(crate) ReplyLimit);
+pub(crate) struct ReplyLimitExceeded(pub(crate) Capacity);
 
 impl<T> Replies<T> {
     /// Creates an empty collection for a configuration of `nodes` nodes. Use it to test a quorum
@@ -112,7 +113,7 @@ impl<T> Replies<T> {
 
     /// Creates an empty collection for a streaming method. `limit` bounds the buffered replies per
     /// node.
-    pub(crate) fn streaming(nodes: usize, limit: ReplyLimit) -> Self {
+    pub(crate) fn streaming(nodes: usize, limit: Capacity) -> Self {
         Self {
             streams: Some(Box::new(Streams {
                 limit,
@@ -290,7 +291,7 @@ impl<T> Replies<T> {
         if let Some(streams) = &mut self.streams {
             let before = streams.nodes.len();
             let held = streams.nodes.entry(node).or_default();
-            if !streams.limit.admits(held, bytes) {
+            if !held.has_capacity(streams.limit, bytes) {
                 return Err(ReplyLimitExceeded(streams.limit));
             }
             held.add(bytes);
@@ -516,8 +517,8 @@ mod tests {
 
     #[test]
     fn reply_limit_is_per_node_and_take_frees_capacity() {
-        let limit = ReplyLimit {
-            replies: 2,
+        let limit = Capacity {
+            messages: 2,
             bytes: 100,
         };
         let (bad, good) = (NodeId::new(1), NodeId::new(2));

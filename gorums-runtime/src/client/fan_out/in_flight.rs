@@ -17,7 +17,7 @@ use crate::client::grpc::EncodedReply;
 use crate::client::nested::BlockingCall;
 use crate::client::node::{Node, same_server};
 use crate::client::node_state::NodeError;
-use crate::client::options::{ReplyLimit, Retry};
+use crate::client::options::{DEFAULT_REPLY_LIMIT, Retry};
 use crate::client::stream::{Event, EventBatch, Origin, Reply, ReplyChannel, Request};
 use crate::observe::telemetry;
 use crate::rpc::status::never_sent;
@@ -77,7 +77,7 @@ impl InFlight {
                 let numbers = node.stream().call_ids();
                 (node.message_options().reply_limit, numbers.call())
             }
-            None => (ReplyLimit::default(), CallNumber::call(0)),
+            None => (DEFAULT_REPLY_LIMIT, CallNumber::call(0)),
         };
         let (source, events) = match configuration.transport() {
             Transport::Grpc => (Source::Grpc(Box::default()), EventBatch::default()),

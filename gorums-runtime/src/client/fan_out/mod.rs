@@ -23,8 +23,9 @@ use tonic::Status;
 use self::in_flight::InFlight;
 use crate::client::configuration::Configuration;
 use crate::client::node_state::NodeError;
-use crate::client::options::{CallOptions, ReplyLimit};
+use crate::client::options::{CallOptions, DEFAULT_REPLY_LIMIT};
 use crate::rpc::{Envelope, Method, NodeId, decode};
+use crate::wire::Capacity;
 
 /// The in-flight requests of one call, as a stream of responses in arrival order.
 ///
@@ -86,9 +87,9 @@ impl<R: Send + 'static> FanOut<R> {
     }
 
     /// Returns the limit on buffered replies per node.
-    pub(crate) fn reply_limit(&self) -> ReplyLimit {
+    pub(crate) fn reply_limit(&self) -> Capacity {
         let node = self.configuration().any_node();
-        node.map_or_else(ReplyLimit::default, |node| {
+        node.map_or(DEFAULT_REPLY_LIMIT, |node| {
             node.message_options().reply_limit
         })
     }

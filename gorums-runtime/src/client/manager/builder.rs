@@ -16,7 +16,7 @@ use super::pool::{Destination, Dialer, check_distinct};
 use crate::client::admission::Admission;
 use crate::client::node::{Aliases, Limits, Shared};
 use crate::client::node_state::{Connections, Reports};
-use crate::client::options::{ClientInterceptor, MessageOptions, ReplyLimit};
+use crate::client::options::{ClientInterceptor, MessageOptions};
 use crate::client::stream::{CallIds, ReverseService};
 use crate::net::dial::{Backoff, ConnectionOptions, Connector, EndpointHook, KeepAlive, Resolver};
 use crate::net::io::{Connection, Window};
@@ -631,7 +631,10 @@ impl ManagerBuilder {
     /// If a node exceeds the limit, the call fails at that node with `ResourceExhausted`. Its
     /// earlier replies still count.
     pub fn reply_limit(mut self, replies: usize, bytes: usize) -> Self {
-        self.messages.reply_limit = ReplyLimit { replies, bytes };
+        self.messages.reply_limit = Capacity {
+            messages: replies,
+            bytes,
+        };
         self
     }
 

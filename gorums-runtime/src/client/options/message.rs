@@ -10,6 +10,7 @@ use crate::client::admission::Admission;
 use crate::observe::metrics::ClientMeter;
 use crate::rpc::{MessageSize, Side};
 use crate::util::{debug_fields, metadata_keys};
+use crate::wire::Capacity;
 
 /// The message options shared by all nodes of a manager.
 #[derive(Clone)]
@@ -20,7 +21,7 @@ pub(crate) struct MessageOptions {
     pub(crate) max_header_size: usize,
     pub(crate) max_message_size: MessageSize,
     /// The limit on streamed replies that a call buffers per node.
-    pub(crate) reply_limit: ReplyLimit,
+    pub(crate) reply_limit: Capacity,
     /// The keepalive interval requested on node streams.
     pub(crate) stream_keep_alive: Option<Duration>,
     /// Whether node streams use the protocol of Gorums v0.7 to v0.11.
@@ -44,7 +45,7 @@ impl MessageOptions {
             metadata: HeaderMap::new(),
             max_header_size: Self::MAX_HEADER_SIZE,
             max_message_size: MessageSize::new(max_message_size, Side::Client),
-            reply_limit: ReplyLimit::default(),
+            reply_limit: DEFAULT_REPLY_LIMIT,
             stream_keep_alive: Some(Self::STREAM_KEEP_ALIVE),
             is_legacy: false,
             send_compressed: None,
@@ -68,15 +69,11 @@ debug_fields!(MessageOptions, |it| {
     interceptors: it.interceptors,
 });
 
-/// How many replies of one node, and how many bytes of them, one call holds. If a node sends more, the call fails on
-/// that node alone.
-///
-/// A reply of any size is accepted if the call holds no other reply of its node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ReplyLimit {
-    pub(crate) replies: usize,
-    pub(crate) bytes: usize,
-}
+/// The default limit on the streamed replies that a call buffers per node.
+pub(crate) const DEFAULT_REPLY_LIMIT: Capacity = Capacity {
+    messages: 16_384,
+    bytes: 64 * 1024 * 1024,
+};
 
 /// The count and size of the replies that a call buffers for one node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -85,25 +82,13 @@ pub(crate) struct BufferedReplies {
     bytes: usize,
 }
 
-impl ReplyLimit {
-    /// Whether a call that holds `held` may accept a reply of `bytes` bytes.
-    pub(crate) fn admits(&self, held: &BufferedReplies, bytes: usize) -> bool {
-        let fits = held.replies < self.replies && held.bytes.saturating_add(bytes) <= self.bytes;
-        fits || held.replies == 0
-    }
-}
-
-impl Default for ReplyLimit {
-    /// 16,384 replies and 64 MiB.
-    fn default() -> Self {
-        Self {
-            replies: 16_384,
-            bytes: 64 * 1024 * 1024,
-        }
-    }
-}
-
 impl BufferedReplies {
+    /// Returns whether a reply of `bytes` fits within `limit`. An empty buffer accepts any size.
+    pub(crate) fn has_capacity(&self, limit: Capacity, bytes: usize) -> bool {
+        let fits = self.replies < limit.messages && self.bytes.saturating_add(bytes) <= limit.bytes;
+        fits || self.replies == 0
+    }
+
     pub(crate) fn add(&mut self, bytes: usize) {
         self.replies += 1;
         self.bytes += bytes;
@@ -121,19 +106,19 @@ mod tests {
 
     #[test]
     fn reply_limit_bounds_count_and_bytes_but_admits_one_reply() {
-        let limit = ReplyLimit {
-            replies: 3,
+        let limit = Capacity {
+            messages: 3,
             bytes: 100,
         };
         let mut held = BufferedReplies::default();
-        assert!(limit.admits(&held, 1000));
+        assert!(held.has_capacity(limit, 1000));
         held.add(60);
-        assert!(limit.admits(&held, 40));
-        assert!(!limit.admits(&held, 41));
+        assert!(held.has_capacity(limit, 40));
+        assert!(!held.has_capacity(limit, 41));
         held.add(20);
         held.add(20);
-        assert!(!limit.admits(&held, 0));
+        assert!(!held.has_capacity(limit, 0));
         held.remove(60);
-        assert!(limit.admits(&held, 60));
+        assert!(held.has_capacity(limit, 60));
     }
 }

@@ -8,5 +8,5 @@ mod retry;
 pub use call::CallOptions;
 pub(crate) use call::{GROUP, option_methods};
 pub use interceptor::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
-pub(crate) use message::{BufferedReplies, MessageOptions, ReplyLimit};
+pub(crate) use message::{BufferedReplies, DEFAULT_REPLY_LIMIT, MessageOptions};
 pub use retry::Retry;

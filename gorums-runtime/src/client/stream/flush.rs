@@ -15,7 +15,7 @@ use tonic::{Code, Status};
 use super::driver::Driver;
 use super::reply_channel::{Event, ReplyChannel};
 use super::state::{Origin, Request};
-use crate::client::options::ReplyLimit;
+use crate::client::options::DEFAULT_REPLY_LIMIT;
 use crate::wire::{FLUSH, MessageHeader, MethodName};
 
 impl Driver {
@@ -45,7 +45,7 @@ impl Driver {
             ..MessageHeader::default()
         }
         .encode_empty()?;
-        let (channel, mut batch) = ReplyChannel::new(&FLUSH, 1, ReplyLimit::default());
+        let (channel, mut batch) = ReplyChannel::new(&FLUSH, 1, DEFAULT_REPLY_LIMIT);
         let origin = Origin::Call(number, Request::new(&channel, 0, Instant::now(), false));
         let needs_open = self.state.lock().send_barrier(frame, origin);
         self.open_if(needs_open);

@@ -9,10 +9,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use tonic::Status;
 
-use crate::client::options::{BufferedReplies, ReplyLimit};
+use crate::client::options::BufferedReplies;
 use crate::rpc::{MethodDescriptor, ServerId};
 use crate::util::Mutex;
-use crate::wire::Payload;
+use crate::wire::{Capacity, Payload};
 
 /// Replies up to this size are copied; larger ones share the receive buffer. Sharing would let a
 /// tiny reply pin a buffer of 64 KiB or more.
@@ -34,7 +34,7 @@ thread_local! {
 pub(crate) struct ReplyChannel {
     method: &'static MethodDescriptor,
     /// The per-node limit on unread streamed replies.
-    limit: ReplyLimit,
+    limit: Capacity,
     state: Mutex<ChannelState>,
 }
 
@@ -86,7 +86,7 @@ impl ReplyChannel {
     pub(crate) fn new(
         method: &'static MethodDescriptor,
         nodes: usize,
-        limit: ReplyLimit,
+        limit: Capacity,
     ) -> (Arc<Self>, EventBatch) {
         // The thread-local is unavailable during thread exit.
         let spare = POOL.try_with(|spare| spare.borrow_mut().pop());
@@ -175,11 +175,11 @@ impl ReplyChannel {
     ) -> Result<Option<Waker>, Status> {
         let (mut state, bytes) = (self.state.lock(), payload.bytes().len());
         if let Some(held) = state.held.get_mut(index) {
-            let ReplyLimit {
-                replies,
+            let Capacity {
+                messages: replies,
                 bytes: max_bytes,
             } = self.limit;
-            if !self.limit.admits(held, bytes) {
+            if !held.has_capacity(self.limit, bytes) {
                 return Err(Status::resource_exhausted(format!(
                     "the caller left too many of the node's replies unread: the limit is {replies} replies or {max_bytes} bytes (reply_limit)"
                 )));

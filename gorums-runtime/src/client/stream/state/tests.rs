@@ -4,7 +4,7 @@ use bytes::Bytes;
 use fastrand::Rng;
 
 use super::*;
-use crate::client::options::ReplyLimit;
+use crate::client::options::DEFAULT_REPLY_LIMIT;
 use crate::client::stream::call_ids::CallIds;
 use crate::client::stream::reply_channel::EventBatch;
 use crate::rpc::MethodDescriptor;
@@ -59,7 +59,7 @@ struct Call {
 
 impl Call {
     fn new(index: u64, method: &'static MethodDescriptor) -> Self {
-        let (channel, batch) = ReplyChannel::new(method, 1, ReplyLimit::default());
+        let (channel, batch) = ReplyChannel::new(method, 1, DEFAULT_REPLY_LIMIT);
         Self {
             number: number(index),
             channel,
@@ -190,8 +190,8 @@ fn a_node_that_streams_replies_ends_once() {
 
 #[test]
 fn a_call_that_leaves_too_many_replies_unread_fails_on_that_node() {
-    let limit = ReplyLimit {
-        replies: 2,
+    let limit = Capacity {
+        messages: 2,
         bytes: 1000,
     };
     let (channel, batch) = ReplyChannel::new(&WATCH, 1, limit);
@@ -463,7 +463,7 @@ impl Run {
 
     fn call(&mut self) {
         let number = self.numbers.call();
-        let (channel, batch) = ReplyChannel::new(&READ, 1, ReplyLimit::default());
+        let (channel, batch) = ReplyChannel::new(&READ, 1, DEFAULT_REPLY_LIMIT);
         let call = Call {
             number,
             channel,
