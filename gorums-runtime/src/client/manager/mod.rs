@@ -172,10 +172,8 @@ impl Manager {
         &self,
         nodes: impl IntoIterator<Item = (NodeId, A)>,
     ) -> Result<NodeChanges, ManagerError> {
-        let nodes = nodes.into_iter();
-        let destinations = nodes.map(|(id, address)| self.dialer.destination(id, address.as_ref()));
-        let destinations = destinations.collect::<Result<_, _>>()?;
-        self.pool.change_to(destinations, &self.dialer)
+        let nodes: Vec<_> = nodes.into_iter().collect();
+        self.pool.change_to(&nodes, &self.dialer)
     }
 
     /// Moves a node to a new `address` (`host:port`). It keeps its id and statistics, and stays in
@@ -215,8 +213,7 @@ impl Manager {
     ///
     /// Panics if called outside a tokio runtime.
     pub fn ensure_node(&self, id: impl Into<NodeId>, address: &str) -> Result<Node, ManagerError> {
-        let destination = self.dialer.destination(id.into(), address)?;
-        self.pool.ensure(destination, &self.dialer)
+        self.pool.ensure(id.into(), address, &self.dialer)
     }
 
     /// Removes a node and closes its connections. Pending and future requests to it fail with

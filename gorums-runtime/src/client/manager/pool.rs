@@ -28,46 +28,6 @@ pub(crate) struct NodeChanges {
     pub(crate) changed: Vec<Node>,
 }
 
-/// A pending change to one node.
-enum Planned {
-    Kept(Node),
-    Moved(Node, Box<Destination>),
-    Added(Node),
-}
-
-impl Planned {
-    /// Plans the change that puts a node at `destination`.
-    fn new(
-        nodes: &Configuration,
-        destination: Destination,
-        dialer: &Dialer,
-    ) -> Result<Self, ManagerError> {
-        Ok(match nodes.node(destination.address.id) {
-            Ok(node) if node.is_at(&destination.address) => Self::Kept(node),
-            Ok(node) => {
-                let moved = dialer.destination_of(&node, &destination.address.name)?;
-                Self::Moved(node, Box::new(moved))
-            }
-            Err(_) => Self::Added(dialer.connect_lazy(destination)),
-        })
-    }
-
-    /// Returns the node, and whether it was added or moved.
-    fn apply(self) -> (Node, bool) {
-        match self {
-            Self::Kept(node) => (node, false),
-            Self::Moved(node, moved) => {
-                moved.take(&node);
-                (node, true)
-            }
-            Self::Added(node) => {
-                node.join();
-                (node, true)
-            }
-        }
-    }
-}
-
 /// Checks that a node at `address` can be added to `others`.
 fn check_addition<'a>(
     others: impl Iterator<Item = &'a Node>,
@@ -103,41 +63,53 @@ impl Pool {
         let nodes = self.0.write();
         let others = nodes.nodes().filter(|other| other.id() != node.id());
         check_addition(others, &to.address)?;
-        to.take(node);
+        to.move_node(node);
         Ok(())
     }
 
     /// Adds or moves a node as needed. Fails if another node has the address.
     pub(super) fn ensure(
         &self,
-        destination: Destination,
+        id: NodeId,
+        address: &str,
         dialer: &Dialer,
     ) -> Result<Node, ManagerError> {
-        let mut nodes = self.0.write();
-        let id = destination.address.id;
-        let others = nodes.nodes().filter(|other| other.id() != id);
-        check_addition(others, &destination.address)?;
-        let (node, _) = Planned::new(&nodes, destination, dialer)?.apply();
-        // This is a no-op if the node was already in the pool.
-        *nodes = nodes.with([node.clone()]);
-        Ok(node)
+        loop {
+            let destination = dialer.destination_in(&self.current(), id, address)?;
+            let mut nodes = self.0.write();
+            if destination.is_stale(&nodes) {
+                continue;
+            }
+            let others = nodes.nodes().filter(|other| other.id() != id);
+            check_addition(others, &destination.address)?;
+            let (node, _) = destination.apply(dialer);
+            // This is a no-op if the node was already in the pool.
+            *nodes = nodes.with([node.clone()]);
+            return Ok(node);
+        }
     }
 
-    /// Replaces the nodes with `destinations`, in that order.
+    /// Replaces the nodes with `wanted`, in that order. Changes nothing if it fails.
     pub(super) fn change_to(
         &self,
-        destinations: Vec<Destination>,
+        wanted: &[(NodeId, impl AsRef<str>)],
         dialer: &Dialer,
     ) -> Result<NodeChanges, ManagerError> {
-        check_distinct(destinations.iter().map(|it| &it.address))?;
-        let mut nodes = self.0.write();
-        // What may fail comes first, so that nothing has changed then.
-        let planned = destinations.into_iter();
-        let planned = planned.map(|destination| Planned::new(&nodes, destination, dialer));
-        let planned: Vec<_> = planned.collect::<Result<_, ManagerError>>()?;
+        let (mut nodes, destinations) = loop {
+            let snapshot = self.current();
+            let destinations = wanted
+                .iter()
+                .map(|(id, address)| dialer.destination_in(&snapshot, *id, address.as_ref()))
+                .collect::<Result<Vec<_>, _>>()?;
+            check_distinct(destinations.iter().map(|it| &it.address))?;
+            let nodes = self.0.write();
+            if !destinations.iter().any(|it| it.is_stale(&nodes)) {
+                break (nodes, destinations);
+            }
+        };
         let mut changed = Vec::new();
-        let all = planned.into_iter().map(|planned| {
-            let (node, has_changed) = planned.apply();
+        let all = destinations.into_iter().map(|destination| {
+            let (node, has_changed) = destination.apply(dialer);
             changed.extend(has_changed.then(|| node.clone()));
             node
         });
@@ -175,7 +147,11 @@ pub(super) struct Dialer {
 }
 
 /// A validated address and endpoint for a new or moving node.
+///
+/// Creating one runs the user's `endpoint` closure, so the pool must not be locked meanwhile.
 pub(super) struct Destination {
+    /// The node to move, or `None` for a new node.
+    node: Option<Node>,
     pub(super) address: NodeAddress,
     endpoint: Endpoint,
     /// The node's background work.
@@ -183,8 +159,32 @@ pub(super) struct Destination {
 }
 
 impl Destination {
+    /// Returns `true` if the node was added or removed since this destination was created.
+    fn is_stale(&self, nodes: &Configuration) -> bool {
+        match (&self.node, nodes.node(self.address.id).ok()) {
+            (Some(before), Some(now)) => !before.is(&now),
+            (before, now) => before.is_some() || now.is_some(),
+        }
+    }
+
+    /// Adds or moves the node as needed. Returns it, and whether anything changed.
+    fn apply(mut self, dialer: &Dialer) -> (Node, bool) {
+        match self.node.take() {
+            Some(node) if node.is_at(&self.address) => (node, false),
+            Some(node) => {
+                self.move_node(&node);
+                (node, true)
+            }
+            None => {
+                let node = dialer.connect_lazy(self);
+                node.join();
+                (node, true)
+            }
+        }
+    }
+
     /// Moves `node` to this destination, for all its handles.
-    fn take(self, node: &Node) {
+    fn move_node(self, node: &Node) {
         let channels = self.endpoint.connect_lazy();
         node.move_to(self.address, &channels);
     }
@@ -228,7 +228,23 @@ impl Dialer {
         node: &Node,
         address: &str,
     ) -> Result<Destination, ManagerError> {
-        self.destination_with(node.id(), address, node.tasks().clone())
+        Ok(Destination {
+            node: Some(node.clone()),
+            ..self.destination_with(node.id(), address, node.tasks().clone())?
+        })
+    }
+
+    /// Parses the `address` of a node that may already be among `nodes`. Fails if the manager is closed.
+    fn destination_in(
+        &self,
+        nodes: &Configuration,
+        id: NodeId,
+        address: &str,
+    ) -> Result<Destination, ManagerError> {
+        match nodes.node(id) {
+            Ok(node) if !self.tasks.is_closed() => self.destination_of(&node, address),
+            _ => self.destination(id, address),
+        }
     }
 
     fn destination_with(
@@ -244,6 +260,7 @@ impl Dialer {
         };
         match Endpoint::new(&address, options, tasks.clone()) {
             Ok(endpoint) => Ok(Destination {
+                node: None,
                 address,
                 endpoint,
                 tasks,
