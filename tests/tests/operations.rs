@@ -14,6 +14,7 @@ fn prometheus_name(metric: &Description) -> String {
     let name = metric.name.replace('.', "_");
     let unit = match metric.unit {
         "s" => "_seconds",
+        "ms" => "_milliseconds",
         "By" => "_bytes",
         _ => "",
     };

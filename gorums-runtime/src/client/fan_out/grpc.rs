@@ -71,22 +71,13 @@ fn observed(
     replies.map(observe).boxed()
 }
 
-/// Runs an RPC to its end, or until `deadline`, and discards its replies.
-pub(super) async fn finish(
-    mut replies: EncodedReplies,
-    node: Node,
-    sent: Instant,
-    deadline: Deadline,
-) {
-    let end = async { while let Some(Ok(_)) = replies.next().await {} };
-    match deadline.instant() {
-        Some(at) => {
-            if tokio::time::timeout_at(at, end).await.is_err() {
-                node.fail(sent, Deadline::exceeded());
-            }
-        }
-        None => end.await,
-    }
+/// Lets an RPC continue as a straggler, and discards its replies.
+pub(super) fn detach(mut replies: EncodedReplies, node: &Node, sent: Instant, deadline: Deadline) {
+    let finish = async move { while let Some(Ok(_)) = replies.next().await {} };
+    let reporter = node.without_guard();
+    node.stragglers().push(finish, deadline, move |error| {
+        reporter.fail(sent, error);
+    });
 }
 
 impl Future for Rpc {

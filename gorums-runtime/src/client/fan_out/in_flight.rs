@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::encoded::Encoded;
-use super::grpc::{Rpc, Rpcs, finish};
+use super::grpc::{Rpc, Rpcs, detach};
 use super::retries::Retries;
 use crate::client::configuration::Configuration;
 use crate::client::grpc::EncodedReply;
@@ -537,9 +537,7 @@ impl InFlight {
     fn detach_rpcs(&self, rpcs: Rpcs) {
         for Rpc { index, replies } in rpcs {
             if let Some(replies) = replies {
-                let node = self.node(index).without_guard();
-                let call = finish(replies, node.clone(), self.sent, self.deadline);
-                node.stragglers().push(call);
+                detach(replies, self.node(index), self.sent, self.deadline);
             }
         }
     }

@@ -4,16 +4,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::{AbortHandle, abortable};
+use tokio::time::{Instant, timeout_at};
+use tonic::Status;
 
+use crate::client::options::StragglerPolicy;
+use crate::rpc::Deadline;
 use crate::util::{Mutex, Tasks};
 
 /// The tasks that finish one node's stragglers, so that a slow replica still applies a write.
 ///
-/// At `limit`, a new straggler cancels the oldest, which the server accepted long ago. Resets
+/// At the limit, a new straggler cancels the oldest, which the server accepted long ago. Resets
 /// therefore arrive one at a time and do not trigger the server's rapid-reset protection.
 #[derive(Debug)]
 pub(crate) struct StragglerTasks {
-    limit: usize,
+    policy: StragglerPolicy,
     tasks: Tasks,
     unfinished: Arc<Mutex<Unfinished>>,
 }
@@ -22,37 +26,55 @@ pub(crate) struct StragglerTasks {
 struct Unfinished {
     /// The key of the next straggler.
     next: u64,
-    oldest_first: BTreeMap<u64, AbortHandle>,
+    oldest_first: BTreeMap<u64, (AbortHandle, Option<Instant>)>,
 }
 
 impl StragglerTasks {
-    pub(crate) fn new(limit: usize, tasks: Tasks) -> Self {
+    pub(crate) fn new(policy: StragglerPolicy, tasks: Tasks) -> Self {
         Self {
-            limit,
+            policy,
             tasks,
             unfinished: Arc::default(),
         }
     }
 
+    /// Returns the number of stragglers, and when the oldest one's call was decided.
     #[cfg(feature = "metrics")]
-    pub(crate) fn len(&self) -> usize {
-        self.unfinished.lock().oldest_first.len()
+    pub(crate) fn sample(&self) -> (usize, Option<Instant>) {
+        let stragglers = &self.unfinished.lock().oldest_first;
+        (
+            stragglers.len(),
+            stragglers.values().next().and_then(|(_, since)| *since),
+        )
     }
 
-    /// Runs `call` in the background.
-    pub(crate) fn push(&self, call: impl Future<Output = ()> + Send + 'static) {
-        if self.limit == 0 {
+    /// Runs `call` in the background. If it expires first, cancels it and reports the error.
+    pub(crate) fn push(
+        &self,
+        call: impl Future<Output = ()> + Send + 'static,
+        deadline: Deadline,
+        report: impl FnOnce(Status) + Send + 'static,
+    ) {
+        if self.policy.limit == 0 {
             return;
         }
-        let (call, abort) = abortable(call);
+        let (policy, since) = (self.policy, self.policy.now());
+        let (call, abort) = abortable(async move {
+            let Some(expiry) = policy.expiry(since, deadline) else {
+                return call.await;
+            };
+            if timeout_at(expiry, call).await.is_err() {
+                report(policy.error(expiry, deadline));
+            }
+        });
         let mut unfinished = self.unfinished.lock();
         let entry = EntryGuard(Arc::clone(&self.unfinished), unfinished.next);
-        unfinished.oldest_first.insert(entry.1, abort);
+        unfinished.oldest_first.insert(entry.1, (abort, since));
         unfinished.next += 1;
-        let is_full = unfinished.oldest_first.len() > self.limit;
+        let is_full = unfinished.oldest_first.len() > self.policy.limit;
         let oldest = is_full.then(|| unfinished.oldest_first.pop_first());
         drop(unfinished);
-        if let Some((_, oldest)) = oldest.flatten() {
+        if let Some((_, (oldest, _))) = oldest.flatten() {
             oldest.abort();
         }
         self.tasks.spawn(async move {
@@ -80,11 +102,11 @@ mod tests {
 
     #[tokio::test]
     async fn finished_stragglers_are_removed() {
-        let stragglers = StragglerTasks::new(16_384, Tasks::new());
+        let stragglers = StragglerTasks::new(StragglerPolicy::new(16_384), Tasks::new());
         // This one never finishes.
-        stragglers.push(std::future::pending());
+        stragglers.push(std::future::pending(), Deadline::none(), drop);
         for _ in 0..100 {
-            stragglers.push(std::future::ready(()));
+            stragglers.push(std::future::ready(()), Deadline::none(), drop);
         }
         let ended = async {
             while stragglers.unfinished.lock().oldest_first.len() > 1 {

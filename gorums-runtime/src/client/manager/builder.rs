@@ -16,14 +16,14 @@ use super::pool::{Destination, Dialer, check_distinct};
 use crate::client::admission::Admission;
 use crate::client::node::{Aliases, Limits, Shared};
 use crate::client::node_state::{Connections, Reports};
-use crate::client::options::{ClientInterceptor, MessageOptions};
+use crate::client::options::{ClientInterceptor, MessageOptions, StragglerPolicy};
 use crate::client::stream::{CallIds, ReverseService};
 use crate::net::dial::{Backoff, ConnectionOptions, Connector, EndpointHook, KeepAlive, Resolver};
 use crate::net::io::{Connection, Window};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{ClientTls, RotatingCredentials, Verify};
 use crate::rpc::{LocalIdentity, MessageSize, NodeId, NodeSpec, Side, Transport, accept_calls};
-use crate::util::timer_or;
+use crate::util::{MAX_TIMER, timer_or};
 use crate::wire::Capacity;
 
 /// A builder for a [`Manager`].
@@ -76,7 +76,7 @@ impl ManagerBuilder {
             connection: ConnectionOptions::new(Self::DEFAULT_CONNECT_TIMEOUT),
             messages: MessageOptions::new(Self::DEFAULT_MAX_MESSAGE_SIZE),
             limits: Limits {
-                stragglers: Self::DEFAULT_STRAGGLER_LIMIT,
+                stragglers: StragglerPolicy::new(Self::DEFAULT_STRAGGLER_LIMIT),
                 one_way: Self::DEFAULT_ONE_WAY_LIMIT,
                 queue: Capacity {
                     messages: Self::DEFAULT_QUEUE_MESSAGES,
@@ -141,7 +141,22 @@ impl ManagerBuilder {
     /// decided. At the limit, the oldest is cancelled. With 0, the remaining requests are cancelled
     /// as soon as a call is decided.
     pub fn straggler_limit(mut self, calls: usize) -> Self {
-        self.limits.stragglers = calls;
+        self.limits.stragglers.limit = calls;
+        self
+    }
+
+    /// Cancels a straggler that is still unanswered `max_lag` after its call was decided.
+    ///
+    /// Without this limit, a replica that is slower than the quorum builds up a backlog. When another
+    /// replica fails, calls need the slow one and wait for that whole backlog. With it, they wait for
+    /// at most `max_lag`, plus the time to send the data already in HTTP/2 and socket buffers.
+    ///
+    /// The node may miss a cancelled write. Each cancellation appears in
+    /// [`node_errors`](Manager::node_errors) as `DeadlineExceeded`. Undecided calls and one-way
+    /// messages are not affected. Choose a value well above the latency difference between your
+    /// nearest and farthest replica.
+    pub fn max_lag(mut self, max_lag: Duration) -> Self {
+        self.limits.stragglers.max_lag = Some(max_lag.min(MAX_TIMER));
         self
     }
 
@@ -610,6 +625,7 @@ impl ManagerBuilder {
     #[cfg(feature = "metrics")]
     pub fn metrics(mut self, metrics: &crate::observe::metrics::Metrics) -> Self {
         self.messages.meter = crate::observe::metrics::ClientMeter::new(metrics);
+        self.limits.stragglers.reports_lag = true;
         self
     }
 

@@ -20,14 +20,14 @@ use tonic::Status;
 use self::aliases::AliasWatch;
 use crate::client::grpc::{MessageStreams, StragglerTasks};
 use crate::client::node_state::{Connections, LastError, NodeError, NodeInfo, Reports};
-use crate::client::options::MessageOptions;
+use crate::client::options::{MessageOptions, StragglerPolicy};
 use crate::client::stream::{CallIds, NodeStream, ReverseService, ReverseStream, StreamOptions};
 use crate::net::channel::Channels;
 use crate::net::dial::Backoff;
 #[cfg(feature = "metrics")]
 use crate::observe::metrics::{
-    NODE_CONNECTED, NODE_CONNECTION_FAILURES, NODE_CONNECTIONS, NODE_QUEUE, NODE_QUEUE_LIMIT,
-    NODE_QUEUE_SIZE, NODE_QUEUE_SIZE_LIMIT, NODE_STRAGGLERS, Samples, Source,
+    NODE_CONNECTED, NODE_CONNECTION_FAILURES, NODE_CONNECTIONS, NODE_LAG, NODE_QUEUE,
+    NODE_QUEUE_LIMIT, NODE_QUEUE_SIZE, NODE_QUEUE_SIZE_LIMIT, NODE_STRAGGLERS, Samples, Source,
 };
 use crate::observe::telemetry;
 use crate::rpc::{Address, NodeAddress, NodeId, Transport};
@@ -338,8 +338,7 @@ pub(crate) struct Shared {
 /// Limits on unawaited work per node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
-    /// The maximum number of stragglers.
-    pub(crate) stragglers: usize,
+    pub(crate) stragglers: StragglerPolicy,
     /// The maximum number of one-way calls in flight over plain gRPC.
     pub(crate) one_way: usize,
     /// The capacity of the node stream's send queue.
@@ -368,7 +367,14 @@ impl Source for NodeParts {
         samples.gauge(&NODE_QUEUE_LIMIT, labels(), self.limits.queue.messages);
         samples.gauge(&NODE_QUEUE_SIZE, labels(), bytes);
         samples.gauge(&NODE_QUEUE_SIZE_LIMIT, labels(), self.limits.queue.bytes);
-        let stragglers = self.stragglers.len() + self.stream.stragglers();
-        samples.gauge(&NODE_STRAGGLERS, labels(), stragglers);
+        let stragglers = [self.stragglers.sample(), self.stream.stragglers()];
+        samples.gauge(
+            &NODE_STRAGGLERS,
+            labels(),
+            stragglers.iter().map(|(count, _)| count).sum(),
+        );
+        let oldest = stragglers.iter().filter_map(|(_, since)| *since).min();
+        let lag = oldest.map_or(0, |since| since.elapsed().as_millis());
+        samples.gauge(&NODE_LAG, labels(), lag.try_into().unwrap_or(usize::MAX));
     }
 }

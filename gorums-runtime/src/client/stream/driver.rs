@@ -21,11 +21,12 @@ use super::reverse::{ReverseCalls, ReverseService};
 use super::shared_state::SharedState;
 use super::state::{Answer, Arrival, Interrupted, NeedsOpen, Request, StreamState};
 use crate::client::node_state::NodeInfo;
+use crate::client::options::StragglerPolicy;
 use crate::net::channel::Channels;
 use crate::net::dial::Backoff;
 use crate::observe::telemetry;
 use crate::rpc::status::bounded;
-use crate::rpc::{Deadline, NodeId, claimed_id};
+use crate::rpc::{NodeId, claimed_id};
 use crate::util::PollOnWake;
 use crate::wire::{
     BLOCKED_NOTICE, CallNumber, Capacity, KEEP_ALIVE, QueueBody, ReverseBody, StreamMessage,
@@ -165,8 +166,8 @@ impl Driver {
                 () = self.earlier.notified() => continue,
             }
             let late = self.state.lock().expire(Instant::now());
-            for request in late {
-                self.info.fail(request.started(), Deadline::exceeded());
+            for (request, error) in late {
+                self.info.fail(request.started(), error);
             }
         }
     }
@@ -417,8 +418,7 @@ impl Drop for Driver {
 #[derive(Clone, Debug)]
 pub(crate) struct StreamOptions {
     pub(crate) queue: Capacity,
-    /// The maximum number of stragglers.
-    pub(crate) stragglers: usize,
+    pub(crate) stragglers: StragglerPolicy,
     pub(crate) backoff: Backoff,
     /// The service for reverse calls, if this client accepts them.
     pub(crate) reverse: Option<ReverseService>,

@@ -140,10 +140,11 @@ impl NodeStream {
         (state.queue().len(), state.queue().bytes())
     }
 
-    /// Returns the number of stragglers.
+    /// Returns the number of stragglers, and when the oldest one's call was decided.
     #[cfg(feature = "metrics")]
-    pub(crate) fn stragglers(&self) -> usize {
-        self.0.state.lock().stragglers().len()
+    pub(crate) fn stragglers(&self) -> (usize, Option<Instant>) {
+        let state = self.0.state.lock();
+        (state.stragglers().len(), state.oldest_straggler())
     }
 
     /// Makes the node's shutdown wait for the calls in flight.

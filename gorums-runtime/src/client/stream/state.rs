@@ -15,6 +15,7 @@ use super::draining::DrainingStream;
 use super::reply_channel::{Event, ReplyChannel};
 use super::stragglers::{Stragglers, TimerChange};
 use super::unacked::{RequestEnd, SMALL_FRAME_BYTES, Unacked};
+use crate::client::options::StragglerPolicy;
 use crate::rpc::status::never_sent;
 use crate::rpc::{Deadline, SendNotifier, ServerId};
 use crate::wire::{
@@ -182,8 +183,11 @@ impl Request {
 }
 
 impl StreamState {
-    /// Creates an empty state that allows up to `stragglers` stragglers.
-    pub(super) fn new(capacity: Capacity, stragglers: usize, stream: StreamNumber) -> Self {
+    pub(super) fn new(
+        capacity: Capacity,
+        stragglers: StragglerPolicy,
+        stream: StreamNumber,
+    ) -> Self {
         Self {
             capacity,
             queue: QueueState::new(stream),
@@ -210,6 +214,11 @@ impl StreamState {
 
     pub(super) fn stragglers(&self) -> &Stragglers {
         &self.stragglers
+    }
+
+    #[cfg(feature = "metrics")]
+    pub(super) fn oldest_straggler(&self) -> Option<Instant> {
+        self.stragglers.oldest(&self.requests)
     }
 
     /// Returns the number of replies that arrived after their calls were decided.
@@ -611,9 +620,10 @@ impl StreamState {
     }
 
     /// Cancels and returns the stragglers that have expired at `now`.
-    pub(super) fn expire(&mut self, now: Instant) -> Vec<Request> {
+    pub(super) fn expire(&mut self, now: Instant) -> Vec<(Request, Status)> {
         let late = self.stragglers.passed(now, &self.requests).into_iter();
-        late.filter_map(|number| self.cancel(number)).collect()
+        late.filter_map(|(number, error)| Some((self.cancel(number)?, error)))
+            .collect()
     }
 
     /// Updates the accounting of the request's stream when the request ends.

@@ -3,8 +3,10 @@
 use std::collections::{HashMap, VecDeque};
 
 use tokio::time::Instant;
+use tonic::Status;
 
 use super::state::Request;
+use crate::client::options::StragglerPolicy;
 use crate::rpc::Deadline;
 use crate::wire::{CallNumber, HashCallNumber};
 
@@ -16,12 +18,20 @@ const MAX_STALE_ENTRIES: usize = 1024;
 /// a new straggler evicts the oldest.
 #[derive(Debug)]
 pub(super) struct Stragglers {
-    limit: usize,
+    policy: StragglerPolicy,
     len: usize,
-    /// Call ids and deadlines in order of decision. Entries of ended calls are removed lazily.
-    oldest_first: VecDeque<(CallNumber, Deadline)>,
+    /// In order of decision. Entries of ended calls are removed lazily.
+    oldest_first: VecDeque<Straggler>,
     /// When the expiry timer fires, if it is running.
     pub(super) timer: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Straggler {
+    number: CallNumber,
+    deadline: Deadline,
+    /// When the call was decided, if the policy needs to know.
+    since: Option<Instant>,
 }
 
 /// The change that a new straggler requires of the expiry timer.
@@ -37,9 +47,9 @@ pub(super) enum TimerChange {
 type Requests = HashMap<CallNumber, Request, HashCallNumber>;
 
 impl Stragglers {
-    pub(super) fn new(limit: usize) -> Self {
+    pub(super) fn new(policy: StragglerPolicy) -> Self {
         Self {
-            limit,
+            policy,
             len: 0,
             oldest_first: VecDeque::new(),
             timer: None,
@@ -51,13 +61,27 @@ impl Stragglers {
         self.len
     }
 
+    /// Returns when the call of the oldest straggler was decided.
+    #[cfg(feature = "metrics")]
+    pub(super) fn oldest(&self, requests: &Requests) -> Option<Instant> {
+        self.oldest_first
+            .iter()
+            .find(|it| requests.contains_key(&it.number))?
+            .since
+    }
+
     /// Adds a call that was decided.
     #[inline]
     pub(super) fn begin(&mut self, number: CallNumber, deadline: Deadline) -> TimerChange {
         self.len += 1;
-        self.oldest_first.push_back((number, deadline));
-        match (deadline.instant(), self.timer) {
-            (Some(at), None) if self.limit > 0 => {
+        let since = self.policy.now();
+        self.oldest_first.push_back(Straggler {
+            number,
+            deadline,
+            since,
+        });
+        match (self.policy.expiry(since, deadline), self.timer) {
+            (Some(at), None) if self.policy.limit > 0 => {
                 self.timer = Some(at);
                 TimerChange::New
             }
@@ -78,31 +102,44 @@ impl Stragglers {
             self.oldest_first.shrink_to(MAX_STALE_ENTRIES);
         } else if self.oldest_first.len() > 2 * self.len + MAX_STALE_ENTRIES {
             self.oldest_first
-                .retain(|(number, _)| requests.contains_key(number));
+                .retain(|it| requests.contains_key(&it.number));
         }
     }
 
     /// Returns the oldest straggler if the limit is exceeded.
     #[inline]
     pub(super) fn excess(&mut self, requests: &Requests) -> Option<CallNumber> {
-        if self.len <= self.limit {
+        if self.len <= self.policy.limit {
             return None;
         }
         std::iter::from_fn(|| self.oldest_first.pop_front())
-            .map(|(number, _)| number)
+            .map(|it| it.number)
             .find(|number| requests.contains_key(number))
     }
 
     /// Returns the stragglers that have expired at `now`, and sets the timer to the next deadline.
-    pub(super) fn passed(&mut self, now: Instant, requests: &Requests) -> Vec<CallNumber> {
+    pub(super) fn passed(
+        &mut self,
+        now: Instant,
+        requests: &Requests,
+    ) -> Vec<(CallNumber, Status)> {
         self.timer = None;
         let mut passed = Vec::new();
-        for (number, deadline) in &self.oldest_first {
-            let Some(at) = deadline.instant().filter(|_| requests.contains_key(number)) else {
+        for Straggler {
+            number,
+            deadline,
+            since,
+        } in &self.oldest_first
+        {
+            let Some(at) = self
+                .policy
+                .expiry(*since, *deadline)
+                .filter(|_| requests.contains_key(number))
+            else {
                 continue;
             };
             if at <= now {
-                passed.push(*number)
+                passed.push((*number, self.policy.error(at, *deadline)));
             } else {
                 self.timer = Some(self.timer.map_or(at, |timer| timer.min(at)))
             }

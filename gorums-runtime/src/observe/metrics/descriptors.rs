@@ -92,6 +92,8 @@ catalogue! {
         "Maximum number of bytes in the send queue of a node";
     NODE_STRAGGLERS: Gauge "gorums.client.node.stragglers" "{call}" NODE_LABELS,
         "Decided calls that a node has not answered yet";
+    NODE_LAG: Gauge "gorums.client.node.lag" "ms" NODE_LABELS,
+        "Time since the oldest call that a node has not answered was decided";
     NODE_DROPPED: Counter "gorums.client.node.dropped_one_way_calls" "{call}" NODE_LABELS,
         "Detached one-way calls dropped for lack of capacity";
     SERVER_CALLS: Histogram "rpc.server.call.duration" "s" &[SYSTEM, METHOD, CODE, ERROR],

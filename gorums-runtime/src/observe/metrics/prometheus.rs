@@ -64,6 +64,7 @@ fn underscored(name: &str) -> String {
 fn unit_of(unit: &str) -> Option<Unit> {
     match unit {
         "s" => Some(Unit::Seconds),
+        "ms" => Some(Unit::Other("milliseconds".to_owned())),
         "By" => Some(Unit::Bytes),
         _ => None,
     }

@@ -19,7 +19,11 @@ const CAPACITY: Capacity = Capacity {
 };
 
 fn state(stragglers: usize) -> StreamState {
-    StreamState::new(CAPACITY, stragglers, StreamNumber::FIRST)
+    StreamState::new(
+        CAPACITY,
+        StragglerPolicy::new(stragglers),
+        StreamNumber::FIRST,
+    )
 }
 
 fn frame(number: CallNumber, payload: usize) -> GrpcFrame {

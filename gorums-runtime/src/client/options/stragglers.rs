@@ -1,0 +1,57 @@
+//! The limits on stragglers, shared by both transports.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tonic::Status;
+
+use crate::rpc::Deadline;
+
+/// How many stragglers a node may have, and for how long.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StragglerPolicy {
+    pub(crate) limit: usize,
+    pub(crate) max_lag: Option<Duration>,
+    /// Whether metrics report the lag.
+    pub(crate) reports_lag: bool,
+}
+
+impl StragglerPolicy {
+    /// Creates a policy that limits only the number of stragglers.
+    pub(crate) fn new(limit: usize) -> Self {
+        Self {
+            limit,
+            max_lag: None,
+            reports_lag: false,
+        }
+    }
+
+    /// Returns the start time of a new straggler. Skips reading the clock if nothing needs it.
+    #[inline]
+    pub(crate) fn now(&self) -> Option<Instant> {
+        (self.reports_lag || self.max_lag.is_some()).then(Instant::now)
+    }
+
+    /// Returns when a straggler expires: at its call's `deadline`, or after the maximum lag.
+    #[inline]
+    pub(crate) fn expiry(&self, since: Option<Instant>, deadline: Deadline) -> Option<Instant> {
+        match since {
+            Some(since) => deadline
+                .or_earlier(Deadline::since(since, self.max_lag))
+                .instant(),
+            None => deadline.instant(),
+        }
+    }
+
+    /// Returns the error of a straggler that expired at `expiry`.
+    pub(crate) fn error(&self, expiry: Instant, deadline: Deadline) -> Status {
+        match self.max_lag {
+            Some(max_lag) if deadline.instant() != Some(expiry) => {
+                Status::deadline_exceeded(format!(
+                    "the request was cancelled: the node lags more than {max_lag:?} behind the quorum (max_lag)"
+                ))
+            }
+            _ => Deadline::exceeded(),
+        }
+    }
+}
