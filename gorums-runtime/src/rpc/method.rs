@@ -10,6 +10,7 @@ pub struct MethodDescriptor {
     streams_replies: bool,
     concurrent: bool,
     idempotent: bool,
+    lane: Option<&'static str>,
 }
 
 impl MethodDescriptor {
@@ -32,6 +33,7 @@ impl MethodDescriptor {
             streams_replies: false,
             concurrent: false,
             idempotent: false,
+            lane: None,
         }
     }
 
@@ -65,6 +67,19 @@ impl MethodDescriptor {
             idempotent: true,
             ..self
         }
+    }
+
+    /// Assigns the method's calls to a [lane](crate::CallOptions::with_lane).
+    pub const fn with_lane(self, lane: &'static str) -> Self {
+        Self {
+            lane: Some(lane),
+            ..self
+        }
+    }
+
+    /// Returns the value of the method's `gorums.lane` option.
+    pub const fn lane(&self) -> Option<&'static str> {
+        self.lane
     }
 
     /// Returns whether the method is declared idempotent, which allows [thrifty](crate::Thrifty) calls.

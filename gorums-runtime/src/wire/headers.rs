@@ -8,6 +8,16 @@ pub(crate) const SERVICE: &str = "stream.Gorums";
 /// The gRPC path of node streams.
 pub(crate) const PATH: &str = "/stream.Gorums/NodeStream";
 
+/// The gRPC path of a lane of a client that sends a node id. Servers without lane support reject it, whereas they
+/// would take a second stream at [`PATH`] for a second process.
+pub(crate) const LANE_PATH: &str = "/stream.Gorums/LaneStream";
+
+/// The response header that announces support for [`LANE_PATH`].
+pub(crate) const LANES: &str = "gorums-lanes";
+
+/// The header that ties a lane to its process. It carries the client id of the default lane.
+pub(crate) const LANE_OF: &str = "gorums-lane-of";
+
 /// The method of a barrier: an empty request whose reply confirms the one-way messages before it.
 pub(crate) static FLUSH: MethodDescriptor = MethodDescriptor::new("/stream.Gorums/Flush");
 

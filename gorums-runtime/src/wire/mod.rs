@@ -24,7 +24,7 @@ pub(crate) use encode::{CANCEL, END, MessageHeader, MethodName};
 pub(crate) use fields::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, RawMetadata};
 pub(crate) use headers::{
     ACCEPTED, BLOCKED_NOTICE, CLIENT, EXTENSIONS, FAILURES, FLUSH, FLUSH_NAME, FOLLOWS, KEEP_ALIVE,
-    PATH, SERVICE, STREAM,
+    LANE_OF, LANE_PATH, LANES, PATH, SERVICE, STREAM,
 };
 pub(crate) use ids::{
     CallNumber, ClientId, FROM_SERVER, HashCallNumber, StreamNumber, StreamNumbers,

@@ -189,8 +189,11 @@ impl<M: Method> MulticastCall<M> {
 
     /// Sends the requests.
     pub fn start(self) -> Multicast {
-        let args = self.0;
-        let kind = CallKind::Multicast(&args.configuration);
+        let mut args = self.0;
+        let configuration = args
+            .configuration
+            .prepare_call(&M::DESCRIPTOR, &mut args.options);
+        let kind = CallKind::Multicast(&configuration);
         Multicast::start::<M>(kind, args.request, args.per_node, args.options)
     }
 }
@@ -212,10 +215,9 @@ impl Unicast {
     /// Sends `request` to the node of `caller`. Used by generated code.
     #[doc(hidden)]
     pub fn start<M: Method>(caller: &NodeCaller, request: M::Request) -> Self {
-        let (kind, options) = (
-            CallKind::Unicast(caller.as_node()),
-            caller.options().clone(),
-        );
+        let (node, mut options) = (caller.as_node().clone(), caller.options().clone());
+        let node = node.prepare_call(&M::DESCRIPTOR, &mut options);
+        let kind = CallKind::Unicast(&node);
         Self(Multicast::start::<M>(kind, request, None, options))
     }
 

@@ -156,6 +156,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
             mut per_node,
             mut options,
         } = args;
+        let configuration = configuration.prepare_call(&M::DESCRIPTOR, &mut options);
         let kind = CallKind::Quorum(&configuration);
         let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &options);
         let _span = scope.enter();

@@ -134,6 +134,7 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
             mut per_node,
             mut options,
         } = call;
+        let configuration = configuration.prepare_call(&M::DESCRIPTOR, &mut options);
         let kind = CallKind::Responses(&configuration);
         let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &options);
         let _span = scope.enter();

@@ -137,11 +137,12 @@ impl<M: Method> NodeCall<M> {
 
     async fn run(self) -> Outcome<M> {
         let Self {
-            node,
+            mut node,
             mut request,
             mut stream,
             mut options,
         } = self;
+        node = node.prepare_call(&M::DESCRIPTOR, &mut options);
         let kind = CallKind::Node(&node);
         let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &options);
         {

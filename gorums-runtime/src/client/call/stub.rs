@@ -37,10 +37,10 @@ impl<Q> Caller<Q> {
         }
     }
 
-    /// Returns a copy whose call options are replaced by `options`.
+    /// Returns a copy whose call options are replaced, or [extended](CallOptions::inherit), by `options`.
     pub fn with_options(&self, options: CallOptions) -> Self {
         Self {
-            options,
+            options: options.applied_to(&self.options),
             ..self.clone()
         }
     }
@@ -139,11 +139,11 @@ impl NodeCaller {
         }
     }
 
-    /// Returns a copy whose call options are replaced by `options`.
+    /// Returns a copy whose call options are replaced, or [extended](CallOptions::inherit), by `options`.
     pub fn with_options(&self, options: CallOptions) -> Self {
         Self {
             node: self.node.clone(),
-            options,
+            options: options.applied_to(&self.options),
         }
     }
 

@@ -16,7 +16,8 @@ use tonic::Status;
 
 use crate::client::node::Node;
 use crate::client::node_state::{NodeError, NodeErrors, Reports};
-use crate::rpc::{ConfigurationId, NodeId, Transport};
+use crate::client::options::CallOptions;
+use crate::rpc::{ConfigurationId, MethodDescriptor, NodeId, Transport};
 use crate::util::{Tasks, comma_separated, debug_is_text};
 
 /// A set of nodes that quorum calls go to.
@@ -260,6 +261,26 @@ impl Configuration {
     fn filtered(&self, keep: impl Fn(&Node) -> bool) -> Result<Self, ConfigurationError> {
         let nodes = self.nodes().filter(|node| keep(node)).cloned();
         Self::new(nodes, self.0.tasks.clone())
+    }
+
+    /// Adds the manager's defaults to `options`, and returns the nodes bound to the call's lane.
+    #[inline]
+    pub(crate) fn prepare_call(self, method: &MethodDescriptor, options: &mut CallOptions) -> Self {
+        if let Some(node) = self.any_node() {
+            options.set_defaults(node.message_options());
+        }
+        match options.lane(method) {
+            Some(lane) => self.in_lane(lane),
+            None => self,
+        }
+    }
+
+    fn in_lane(&self, lane: &'static str) -> Self {
+        Self(Arc::new(NodeSet {
+            id: self.id(),
+            nodes: self.nodes().map(|node| node.in_lane(lane)).collect(),
+            tasks: self.0.tasks.clone(),
+        }))
     }
 
     /// Returns the transport of the nodes' manager.

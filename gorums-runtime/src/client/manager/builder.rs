@@ -580,6 +580,15 @@ impl ManagerBuilder {
         self
     }
 
+    /// Sets the timeout of calls that have [none of their own](crate::CallOptions::with_timeout).
+    ///
+    /// It applies to every kind of call, including uploads and reply streams. Exempt a long-lived call
+    /// with `with_timeout(Duration::MAX)`. By default, calls have no timeout.
+    pub fn default_timeout(mut self, timeout: Duration) -> Self {
+        self.messages.default_timeout = Some(timeout);
+        self
+    }
+
     /// Limits the size of request headers, counted as in HTTP/2: names and values, plus 32 bytes
     /// per entry. This includes metadata and gRPC's own headers. The default is 16 KiB, which most
     /// servers accept. Raise it only if the nodes accept more, because oversized headers can make a

@@ -286,8 +286,8 @@ impl Manager {
     /// Returns the number of calls waiting for replies on node streams. Stragglers do not count.
     pub fn calls_in_flight(&self) -> usize {
         let mut waiting = HashSet::new();
-        for node in self.nodes() {
-            node.stream().add_waiting(&mut waiting);
+        for lane in self.nodes().flat_map(|node| node.lanes()) {
+            lane.stream.add_waiting(&mut waiting);
         }
         waiting.len()
     }
@@ -295,7 +295,8 @@ impl Manager {
     /// Returns the number of messages received on node streams that no call was waiting for: late
     /// replies and unexpected messages.
     pub fn ignored_replies(&self) -> u64 {
-        let late = self.nodes().map(|node| node.stream().late_replies());
+        let lanes = self.nodes().flat_map(|node| node.lanes());
+        let late = lanes.map(|lane| lane.stream.late_replies());
         self.dialer.shared.call_ids.ignored() + late.sum::<u64>()
     }
 

@@ -44,7 +44,9 @@ impl Manager {
         let nodes = self.configuration();
         for node in nodes.nodes() {
             node.info().drain.begin();
-            node.stream().track_calls();
+            for lane in node.lanes() {
+                lane.stream.track_calls();
+            }
         }
         let drained = nodes
             .nodes()
@@ -62,8 +64,11 @@ impl Manager {
 
 async fn drain(node: &Node) {
     let drain = &node.info().drain;
-    node.stream().flush().await;
-    node.message_streams().flush().await;
+    let flushed = node.lanes().into_iter().map(|lane| async move {
+        lane.stream.flush().await;
+        lane.message_streams.flush().await;
+    });
+    join_all(flushed).await;
     drain.detached.wait().await;
     drain.one_way.wait().await;
     drain.calls.wait().await;
@@ -92,10 +97,10 @@ impl Unfinished {
     fn at(node: &Node) -> Option<Self> {
         let drain = &node.info().drain;
         let calls = drain.calls.len();
-        let one_way = node.stream().unconfirmed()
-            + node.message_streams().unconfirmed()
-            + drain.one_way.len()
-            + drain.lost();
+        let lanes = node.lanes().into_iter();
+        let unconfirmed =
+            lanes.map(|lane| lane.stream.unconfirmed() + lane.message_streams.unconfirmed());
+        let one_way = unconfirmed.sum::<usize>() + drain.one_way.len() + drain.lost();
         (calls + one_way > 0).then(|| Self {
             node: node.id(),
             calls,

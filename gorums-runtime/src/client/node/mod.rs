@@ -2,9 +2,11 @@
 
 mod aliases;
 mod channel;
+mod lanes;
 
 pub(crate) use aliases::{Aliases, same_server};
 pub use channel::NodeChannel;
+pub(crate) use lanes::Limits;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -18,9 +20,10 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use self::aliases::AliasWatch;
+use self::lanes::{Lane, Lanes};
 use crate::client::grpc::{MessageStreams, StragglerTasks};
 use crate::client::node_state::{Connections, LastError, NodeError, NodeInfo, Reports};
-use crate::client::options::{MessageOptions, StragglerPolicy};
+use crate::client::options::{CallOptions, MessageOptions};
 use crate::client::stream::{CallIds, NodeStream, ReverseService, ReverseStream, StreamOptions};
 use crate::net::channel::Channels;
 use crate::net::dial::Backoff;
@@ -30,9 +33,8 @@ use crate::observe::metrics::{
     NODE_QUEUE_LIMIT, NODE_QUEUE_SIZE, NODE_QUEUE_SIZE_LIMIT, NODE_STRAGGLERS, Samples, Source,
 };
 use crate::observe::telemetry;
-use crate::rpc::{Address, NodeAddress, NodeId, Transport};
+use crate::rpc::{Address, MethodDescriptor, NodeAddress, NodeId, Transport};
 use crate::util::{RuntimeWatch, TaskGuard, Tasks, debug_fields};
-use crate::wire::Capacity;
 
 /// A handle to one replica in a manager's pool. Clones are cheap and share the connection.
 ///
@@ -46,18 +48,16 @@ use crate::wire::Capacity;
 #[derive(Clone)]
 pub struct Node {
     inner: Arc<NodeParts>,
+    /// The lane of the call that owns this handle, or `None` for the default lane.
+    lane: Option<Arc<Lane>>,
     /// `None` in the node's background tasks, which must not keep it alive.
     _guard: Option<TaskGuard>,
 }
 
 struct NodeParts {
     info: Arc<NodeInfo>,
-    channels: Channels,
+    lanes: Lanes,
     limits: Limits,
-    stragglers: StragglerTasks,
-    one_way_permits: Arc<Semaphore>,
-    stream: NodeStream,
-    message_streams: MessageStreams,
     keep_connected: bool,
     _alias_watch: Option<Arc<AliasWatch>>,
 }
@@ -99,16 +99,11 @@ impl Node {
             shared.call_ids.clone(),
             options,
         );
-        let message_streams =
-            MessageStreams::new(Arc::clone(&info), channels.clone(), limits.one_way);
+        let lanes = Lanes::new(Lane::new(&info, channels, stream, limits));
         let inner = Arc::new(NodeParts {
             info,
-            channels,
+            lanes,
             limits,
-            stragglers: StragglerTasks::new(limits.stragglers, tasks.clone()),
-            one_way_permits: Arc::new(Semaphore::new(limits.one_way)),
-            stream,
-            message_streams,
             keep_connected: shared.keep_connected,
             _alias_watch: alias_watch,
         });
@@ -116,6 +111,7 @@ impl Node {
         shared.messages.meter.watch(&inner);
         Self {
             inner,
+            lane: None,
             _guard: Some(TaskGuard::new(tasks, manager)),
         }
     }
@@ -133,8 +129,43 @@ impl Node {
     pub(crate) fn without_guard(&self) -> Self {
         Self {
             inner: Arc::clone(&self.inner),
+            lane: self.lane.clone(),
             _guard: None,
         }
+    }
+
+    /// Adds the manager's defaults to `options`, and returns the node bound to the call's lane.
+    #[inline]
+    pub(crate) fn prepare_call(self, method: &MethodDescriptor, options: &mut CallOptions) -> Self {
+        options.set_defaults(self.message_options());
+        match options.lane(method) {
+            Some(lane) => self.in_lane(lane),
+            None => self,
+        }
+    }
+
+    /// Returns a handle whose requests use the lane `name`.
+    pub(crate) fn in_lane(&self, name: &'static str) -> Self {
+        let NodeParts {
+            info,
+            lanes,
+            limits,
+            ..
+        } = &*self.inner;
+        Self {
+            lane: Some(lanes.get(name, info, *limits)),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the default lane and every named lane used so far.
+    pub(crate) fn lanes(&self) -> Vec<Arc<Lane>> {
+        self.inner.lanes.all()
+    }
+
+    #[inline]
+    fn lane(&self) -> &Lane {
+        self.lane.as_ref().unwrap_or(&self.inner.lanes.default)
     }
 
     /// Returns the node's id.
@@ -150,8 +181,7 @@ impl Node {
     /// Moves the node to `address`. Calls in flight to the old address fail with `Unavailable`.
     pub(crate) fn move_to(&self, address: NodeAddress, channels: &Channels) {
         self.info().move_to(address);
-        self.inner.channels.replace(channels);
-        self.stream().reset();
+        self.inner.lanes.move_to(channels);
     }
 
     /// Returns the socket address of the current or latest connection. Returns `None` for a Unix
@@ -159,7 +189,7 @@ impl Node {
     pub fn socket_address(&self) -> Option<SocketAddr> {
         match self.inner.info.address().address {
             Address::Socket(socket) => Some(socket),
-            Address::Name { .. } => self.inner.channels.last_address(),
+            Address::Name { .. } => self.lane().channels.last_address(),
             #[cfg(unix)]
             Address::Unix(_) => None,
         }
@@ -173,7 +203,7 @@ impl Node {
     /// with streaming calls. Unary calls then use a second, faster connection, unless the manager
     /// sets `keep_alive` or `endpoint`.
     pub fn channel(&self) -> NodeChannel {
-        let channels = &self.inner.channels;
+        let channels = &self.lane().channels;
         let channel = match self.transport() {
             Transport::NodeStream => channels.bulk(),
             Transport::Grpc => channels.channel(),
@@ -186,11 +216,11 @@ impl Node {
     }
 
     pub(crate) fn stream(&self) -> &NodeStream {
-        &self.inner.stream
+        &self.lane().stream
     }
 
     pub(crate) fn channels(&self) -> Channels {
-        self.inner.channels.clone()
+        self.lane().channels.clone()
     }
 
     /// Returns the average latency of successful unary calls, or `None` before the first reply.
@@ -225,7 +255,7 @@ impl Node {
                 // Node streams measure latency in their reader.
                 if self.transport() == Transport::Grpc {
                     // Exclude the time spent connecting.
-                    let connected = self.inner.channels.connected_at().unwrap_or(sent);
+                    let connected = self.lane().channels.connected_at().unwrap_or(sent);
                     self.info()
                         .observations
                         .measure(sent.max(connected).elapsed());
@@ -271,7 +301,7 @@ impl Node {
 
     /// Returns the semaphore that limits one-way calls in flight over plain gRPC.
     pub(crate) fn one_way_permits(&self) -> &Arc<Semaphore> {
-        &self.inner.one_way_permits
+        &self.lane().one_way_permits
     }
 
     /// Returns the error for a detached one-way call that was dropped for lack of capacity.
@@ -290,12 +320,12 @@ impl Node {
 
     /// Returns the plain gRPC streams of client-streaming multicasts.
     pub(crate) fn message_streams(&self) -> &MessageStreams {
-        &self.inner.message_streams
+        &self.lane().message_streams
     }
 
     /// Returns the node's plain gRPC stragglers.
     pub(crate) fn stragglers(&self) -> &StragglerTasks {
-        &self.inner.stragglers
+        &self.lane().stragglers
     }
 }
 
@@ -335,16 +365,6 @@ pub(crate) struct Shared {
     pub(crate) reverse: Option<ReverseService>,
 }
 
-/// Limits on unawaited work per node.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Limits {
-    pub(crate) stragglers: StragglerPolicy,
-    /// The maximum number of one-way calls in flight over plain gRPC.
-    pub(crate) one_way: usize,
-    /// The capacity of the node stream's send queue.
-    pub(crate) queue: Capacity,
-}
-
 #[cfg(feature = "metrics")]
 impl Source for NodeParts {
     fn sample(&self, samples: &mut Samples) {
@@ -362,12 +382,20 @@ impl Source for NodeParts {
             samples.counter(&NODE_CONNECTIONS, labels(), opened);
             samples.counter(&NODE_CONNECTION_FAILURES, labels(), failed);
         }
-        let (messages, bytes) = self.stream.depth();
+        let lanes = self.lanes.all();
+        // The limits apply to each lane, so report the fullest queue.
+        let depths = lanes.iter().map(|lane| lane.stream.depth());
+        let (messages, bytes) = depths.fold((0, 0), |max, depth| {
+            (max.0.max(depth.0), max.1.max(depth.1))
+        });
         samples.gauge(&NODE_QUEUE, labels(), messages);
         samples.gauge(&NODE_QUEUE_LIMIT, labels(), self.limits.queue.messages);
         samples.gauge(&NODE_QUEUE_SIZE, labels(), bytes);
         samples.gauge(&NODE_QUEUE_SIZE_LIMIT, labels(), self.limits.queue.bytes);
-        let stragglers = [self.stragglers.sample(), self.stream.stragglers()];
+        let stragglers: Vec<_> = lanes
+            .iter()
+            .flat_map(|lane| [lane.stragglers.sample(), lane.stream.stragglers()])
+            .collect();
         samples.gauge(
             &NODE_STRAGGLERS,
             labels(),

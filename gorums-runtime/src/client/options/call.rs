@@ -7,6 +7,7 @@ use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 
 use super::interceptor::{ClientInterceptor, ClientInterceptors};
+use super::message::MessageOptions;
 use super::retry::Retry;
 use crate::client::nested::{self, ParentCall, ParentCancelled};
 use crate::client::thrifty::Thrifty;
@@ -15,6 +16,9 @@ use crate::util::{debug_fields, metadata_keys};
 
 /// The metadata key that selects a group.
 pub(crate) const GROUP: &str = "gorums-group";
+
+/// The name of the lane that calls use unless they select another.
+const DEFAULT_LANE: &str = "default";
 
 /// Per-call options, such as the timeout, metadata and handling of stragglers.
 ///
@@ -47,6 +51,9 @@ pub struct CallOptions {
     pub(crate) is_independent: bool,
     pub(crate) never_shed: bool,
     retry: Option<Arc<Retry>>,
+    lane: Option<&'static str>,
+    /// Whether `with_options` adds these options to those of the handle.
+    inherits: bool,
     /// These run inside the manager's interceptors.
     pub(crate) interceptors: ClientInterceptors,
     /// Valid only for idempotent methods.
@@ -60,6 +67,8 @@ debug_fields!(CallOptions, |it| {
     is_independent: it.is_independent,
     never_shed: it.never_shed,
     retry: it.retry,
+    lane: it.lane,
+    inherits: it.inherits,
     interceptors: it.interceptors,
     thrifty: it.thrifty,
 });
@@ -71,8 +80,49 @@ impl CallOptions {
         Self::default()
     }
 
+    /// Creates empty options that `with_options` adds to a handle's options instead of replacing them.
+    ///
+    /// Options set here take precedence. Metadata and interceptors are combined with the handle's.
+    ///
+    /// ```
+    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+    /// # fn example(replica: register::register_gorums::RegisterNode) {
+    /// use std::time::Duration;
+    /// use gorums_runtime::CallOptions;
+    ///
+    /// let replica = replica.with_options(CallOptions::new().with_timeout(Duration::from_secs(1)));
+    /// // Keeps the timeout.
+    /// let shard = replica.with_options(CallOptions::inherit().group(2));
+    /// # }
+    /// ```
+    #[doc(alias = "merge", alias = "add_options")]
+    pub fn inherit() -> Self {
+        Self {
+            inherits: true,
+            ..Self::default()
+        }
+    }
+
+    /// Sends calls on the named lane: a separate connection to each node, opened on first use.
+    ///
+    /// Lanes keep large messages and slow handlers from delaying other calls. Calls are ordered only
+    /// within a lane, and each lane has its own queue, straggler and one-way limits. This option
+    /// overrides the method's `gorums.lane` option. `"default"` names the lane of all other calls, which
+    /// is the only one that [`Connectivity`](crate::Connectivity) tracks.
+    ///
+    /// Over node streams, the lanes of a [`System`](crate::System) member or a
+    /// [serving](crate::ManagerBuilder::serve) client need support from the server. They share the
+    /// default connection until the node has first connected, and always with Go servers and older
+    /// versions of this crate. A server's calls to its clients ignore lanes.
+    pub fn with_lane(mut self, lane: &'static str) -> Self {
+        self.lane = Some(lane);
+        self
+    }
+
     /// Sets the call's timeout, measured from its start. Servers receive it as `grpc-timeout`.
-    /// Without a timeout, a call waits as long as a node may still answer.
+    ///
+    /// This overrides the manager's [`default_timeout`](crate::ManagerBuilder::default_timeout). With
+    /// neither, or with `Duration::MAX`, a call waits as long as a node may still answer.
     pub fn with_timeout(mut self, timeout: Duration) -> Self {
         self.timeout = Some(timeout);
         self
@@ -179,6 +229,46 @@ impl CallOptions {
         self.is_independent
     }
 
+    /// Returns the lane set by [`with_lane`](Self::with_lane).
+    pub fn lane_if_set(&self) -> Option<&'static str> {
+        self.lane
+    }
+
+    /// Returns the options of a handle that had the options `base` and is given `self`.
+    pub(crate) fn applied_to(self, base: &Self) -> Self {
+        if !self.inherits {
+            return self;
+        }
+        let metadata = self.metadata.map(Arc::unwrap_or_clone);
+        let base = base.clone().with_metadata(metadata.unwrap_or_default());
+        Self {
+            timeout: self.timeout.or(base.timeout),
+            metadata: base.metadata,
+            cancel_rest: self.cancel_rest || base.cancel_rest,
+            is_independent: self.is_independent || base.is_independent,
+            lane: self.lane.or(base.lane),
+            never_shed: self.never_shed || base.never_shed,
+            retry: self.retry.or(base.retry),
+            inherits: false,
+            interceptors: base.interceptors.around(&self.interceptors),
+            thrifty: self.thrifty.or(base.thrifty),
+        }
+    }
+
+    /// Fills in the manager's defaults.
+    #[inline]
+    pub(crate) fn set_defaults(&mut self, manager: &MessageOptions) {
+        self.timeout = self.timeout.or(manager.default_timeout);
+    }
+
+    /// Returns the lane of a call to `method`, or `None` for the default lane.
+    #[inline]
+    pub(crate) fn lane(&self, method: &MethodDescriptor) -> Option<&'static str> {
+        self.lane
+            .or(method.lane())
+            .filter(|lane| *lane != DEFAULT_LANE)
+    }
+
     /// Returns the deadline of a call that starts at `now`.
     pub(crate) fn deadline(&self, now: Instant) -> Deadline {
         let own = Deadline::since(now, self.timeout);
@@ -259,6 +349,13 @@ macro_rules! option_methods {
         /// key.
         pub fn with_metadata(mut self, metadata: tonic::metadata::MetadataMap) -> Self {
             self.$($options)+ = self.$($options)+.with_metadata(metadata);
+            self
+        }
+
+        /// Sends the call on a separate connection. See
+        /// [`CallOptions::with_lane`](crate::CallOptions::with_lane).
+        pub fn with_lane(mut self, lane: &'static str) -> Self {
+            self.$($options)+ = self.$($options)+.with_lane(lane);
             self
         }
 

@@ -199,6 +199,14 @@ impl ClientInterceptors {
         Arc::make_mut(self.0.get_or_insert_default()).push(Arc::new(interceptor));
     }
 
+    /// Adds the interceptors of `inner` inside these.
+    pub(super) fn around(mut self, inner: &Self) -> Self {
+        if let Some(inner) = &inner.0 {
+            Arc::make_mut(self.0.get_or_insert_default()).extend_from_slice(inner);
+        }
+        self
+    }
+
     #[inline]
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_none()

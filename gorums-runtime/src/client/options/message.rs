@@ -17,6 +17,7 @@ use crate::wire::Capacity;
 pub(crate) struct MessageOptions {
     /// The metadata of every call.
     pub(crate) metadata: HeaderMap,
+    pub(crate) default_timeout: Option<Duration>,
     /// The maximum header list size of a request, as defined by HTTP/2.
     pub(crate) max_header_size: usize,
     pub(crate) max_message_size: MessageSize,
@@ -43,6 +44,7 @@ impl MessageOptions {
     pub(crate) fn new(max_message_size: usize) -> Self {
         Self {
             metadata: HeaderMap::new(),
+            default_timeout: None,
             max_header_size: Self::MAX_HEADER_SIZE,
             max_message_size: MessageSize::new(max_message_size, Side::Client),
             reply_limit: DEFAULT_REPLY_LIMIT,
@@ -59,6 +61,7 @@ impl MessageOptions {
 
 debug_fields!(MessageOptions, |it| {
     metadata_keys: metadata_keys(&it.metadata),
+    default_timeout: it.default_timeout,
     max_header_size: it.max_header_size,
     max_message_size: it.max_message_size,
     reply_limit: it.reply_limit,

@@ -14,20 +14,21 @@ use tonic::Status;
 
 use super::call_ids::{CallIds, Rejections};
 use super::head_of_line::BlockedNotice;
-use super::open::{OpenedStream, Opener, ReverseStream};
+use super::open::{OpenedStream, Opener};
 use super::reader::Reader;
 use super::reconnect::{BackoffAction, Failures, StreamEnd};
 use super::reverse::{ReverseCalls, ReverseService};
 use super::shared_state::SharedState;
 use super::state::{Answer, Arrival, Interrupted, NeedsOpen, Request, StreamState};
+use super::stragglers::TimerChange;
 use crate::client::node_state::NodeInfo;
 use crate::client::options::StragglerPolicy;
 use crate::net::channel::Channels;
 use crate::net::dial::Backoff;
 use crate::observe::telemetry;
 use crate::rpc::status::bounded;
-use crate::rpc::{NodeId, claimed_id};
-use crate::util::PollOnWake;
+use crate::rpc::{Deadline, NodeId, claimed_id};
+use crate::util::{Mutex, PollOnWake};
 use crate::wire::{
     BLOCKED_NOTICE, CallNumber, Capacity, KEEP_ALIVE, QueueBody, ReverseBody, StreamMessage,
     StreamNumber,
@@ -50,9 +51,11 @@ pub(super) struct Driver {
     pub(super) opener: Opener,
     rejections: Rejections,
     /// Notified when a new straggler expires before the current timer.
-    pub(super) earlier: Notify,
-    /// The service and queue capacity for reverse calls, if this client accepts them.
-    reverse: Option<(ReverseService, Capacity)>,
+    earlier: Notify,
+    options: StreamOptions,
+    /// Whether this is the default lane, which determines the node's connectivity.
+    is_default_lane: bool,
+    pub(super) fallback: Option<Fallback>,
     /// Notified when a stream has ended.
     ended: Notify,
     /// Notified when a draining stream has ended.
@@ -63,12 +66,19 @@ pub(super) struct Driver {
     pub(super) backoff_skipped: Notify,
 }
 
+/// A named lane's access to the stream of the default lane.
+pub(super) struct Fallback {
+    pub(super) default: Arc<Driver>,
+    /// Whether the lane has sent messages on the default stream since its last barrier. Locked while
+    /// sending, so that a barrier cannot overtake one of them.
+    pub(super) needs_barrier: Mutex<bool>,
+}
+
 impl Driver {
-    /// See [`NodeStream::new`](super::NodeStream::new).
+    /// Creates the driver of a node's default lane.
     pub(super) fn new(
         info: Arc<NodeInfo>,
-        channels: Channels,
-        reverse_stream: Option<ReverseStream>,
+        opener: Opener,
         call_ids: CallIds,
         options: StreamOptions,
     ) -> Self {
@@ -76,11 +86,13 @@ impl Driver {
             queue,
             stragglers,
             backoff,
-            reverse,
+            ..
         } = options;
         Self {
-            opener: Opener::new(channels, reverse_stream, Arc::clone(&info.messages)),
-            reverse: reverse.map(|service| (service, queue)),
+            opener,
+            options,
+            is_default_lane: true,
+            fallback: None,
             info,
             state: Arc::new(SharedState::new(StreamState::new(
                 queue,
@@ -97,6 +109,25 @@ impl Driver {
             moved: Notify::new(),
             backoff_skipped: Notify::new(),
         }
+    }
+
+    /// Creates the driver of a named lane to the same node.
+    pub(super) fn new_lane(self: &Arc<Self>, channels: Channels) -> Self {
+        let sends_node_id = matches!(claimed_id(&self.info.messages.metadata), Ok(Some(_)));
+        let opener = self.opener.new_lane(channels, sends_node_id);
+        let options = StreamOptions {
+            reverse: None,
+            ..self.options
+        };
+        let mut lane = Self::new(
+            Arc::clone(&self.info),
+            opener,
+            self.call_ids.clone(),
+            options,
+        );
+        lane.is_default_lane = false;
+        lane.fallback = sends_node_id.then(|| Fallback::new(Arc::clone(self)));
+        lane
     }
 
     /// Spawns the task of the current stream if `needs_open` is set.
@@ -154,8 +185,24 @@ impl Driver {
         request.is_some()
     }
 
+    /// Turns a decided call into a straggler, and updates the expiry timer.
+    #[inline]
+    pub(super) fn detach(self: &Arc<Self>, number: CallNumber, deadline: Deadline) {
+        let timer = self.state.lock().detach(number, deadline);
+        match timer {
+            TimerChange::Same => {}
+            TimerChange::Earlier => self.earlier.notify_one(),
+            TimerChange::New => {
+                let driver = Arc::clone(self);
+                self.info
+                    .tasks
+                    .spawn(async move { driver.expire_stragglers().await });
+            }
+        }
+    }
+
     /// Cancels and reports stragglers as they expire. Returns when no straggler has a deadline.
-    pub(super) async fn expire_stragglers(&self) {
+    async fn expire_stragglers(&self) {
         loop {
             let Some(timer) = self.state.lock().stragglers().timer else {
                 return;
@@ -174,6 +221,11 @@ impl Driver {
 
     /// Opens `stream`, and delivers the messages on it until it ends.
     async fn run(self: &Arc<Self>, stream: StreamNumber) -> StreamEnd {
+        if let Some(fallback) = &self.fallback
+            && let Err(end) = fallback.leave().await
+        {
+            return end;
+        }
         let follows = self.state.lock().has_draining();
         let goaway = self.opener.channels.goaway();
         let start = Instant::now();
@@ -183,7 +235,7 @@ impl Driver {
         let (opened, is_recorded) = tokio::select! {
             biased;
             opened = &mut opening => (opened, false),
-            () = self.assume_accepted() => {
+            () = self.assume_accepted(), if self.is_default_lane => {
                 self.info.connection.open();
                 (opening.await, true)
             }
@@ -196,7 +248,12 @@ impl Driver {
             may_be_followed,
         } = match opened {
             Ok(opened) => opened,
-            Err(end) => return end,
+            Err(end) => {
+                return match &self.fallback {
+                    Some(fallback) => fallback.check_support(end),
+                    None => end,
+                };
+            }
         };
         if let Some(reverse) = &mut reverse {
             reverse.set_extended(is_extended);
@@ -207,7 +264,7 @@ impl Driver {
             state.queue().opened().unwrap_or(start)
         };
         self.info.observations.open(opened - start);
-        if !is_recorded {
+        if self.is_default_lane && !is_recorded {
             self.info.connection.open();
         }
         let reverse = reverse.map(Arc::new);
@@ -274,7 +331,7 @@ impl Driver {
 
     /// Creates the reverse call state of a new stream, and the body that carries the replies.
     fn reverse_calls(&self) -> Option<(ReverseCalls, ReverseBody)> {
-        let (service, capacity) = self.reverse.clone()?;
+        let (service, capacity) = (self.options.reverse.clone()?, self.options.queue);
         let (sender, replies) = ReverseBody::new();
         let node = self.info.id;
         Some((ReverseCalls::new(service, node, capacity, sender), replies))
@@ -346,7 +403,9 @@ impl Driver {
                 let own = claimed_id(&self.info.messages.metadata).ok().flatten();
                 telemetry::claimed_again(own.map(NodeId::new), reason.message());
             }
-            self.info.connection.fail(&reason);
+            if self.is_default_lane {
+                self.info.connection.fail(&reason);
+            }
         }
         let Interrupted {
             requests,

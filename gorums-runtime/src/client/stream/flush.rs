@@ -37,7 +37,8 @@ impl Driver {
         }
     }
 
-    async fn barrier(self: &Arc<Self>) -> Result<(), Status> {
+    /// Waits until the node has dispatched all earlier messages.
+    pub(super) async fn barrier(self: &Arc<Self>) -> Result<(), Status> {
         let number = self.call_ids.call();
         let frame = MessageHeader {
             number: number.get(),

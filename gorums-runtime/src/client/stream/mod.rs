@@ -3,6 +3,7 @@
 mod call_ids;
 mod draining;
 mod driver;
+mod fallback;
 mod flush;
 mod head_of_line;
 mod keepalive;
@@ -23,7 +24,7 @@ pub(crate) use reply_channel::{Event, EventBatch, Reply, ReplyChannel};
 pub(crate) use reverse::{ReverseServer, ReverseService, ReverseSession};
 pub(crate) use state::{Origin, Request};
 
-use std::fmt;
+use std::iter;
 use std::sync::Arc;
 use std::task::Waker;
 
@@ -32,12 +33,13 @@ use tonic::Status;
 
 use self::driver::Driver;
 use self::head_of_line::Blocker;
+use self::open::Opener;
 use self::state::Arrival;
-use self::stragglers::TimerChange;
 use crate::client::nested::BlockingCall;
 use crate::client::node_state::NodeInfo;
 use crate::net::channel::Channels;
 use crate::rpc::{Deadline, has_node_id};
+use crate::util::debug_fields;
 use crate::wire::{CallNumber, GrpcFrame, StreamMessage};
 
 /// The node stream to one node.
@@ -55,13 +57,35 @@ impl NodeStream {
         call_ids: CallIds,
         options: StreamOptions,
     ) -> Self {
-        Self(Arc::new(Driver::new(
-            info,
-            channels,
-            reverse_stream,
-            call_ids,
-            options,
-        )))
+        let opener = Opener::new(channels, reverse_stream, Arc::clone(&info.messages));
+        let stream = Self(Arc::new(Driver::new(info, opener, call_ids, options)));
+        stream.0.opener.set_supports_lanes(stream.is_to_itself());
+        stream
+    }
+
+    /// Creates the stream of a named lane to the same node.
+    pub(crate) fn new_lane(&self, channels: Channels) -> Self {
+        Self(Arc::new(self.0.new_lane(channels)))
+    }
+
+    /// Returns `true` if the node is a client of this process.
+    pub(crate) fn is_reverse(&self) -> bool {
+        self.0.opener.is_reverse()
+    }
+
+    /// Runs `send` with the driver that carries new messages.
+    #[inline]
+    fn route<T>(&self, send: impl FnOnce(&Arc<Driver>) -> T) -> T {
+        match &self.0.fallback {
+            None => send(&self.0),
+            Some(fallback) => fallback.route(&self.0, send),
+        }
+    }
+
+    /// Returns the drivers that may hold an earlier message.
+    #[inline]
+    fn drivers(&self) -> impl Iterator<Item = &Arc<Driver>> {
+        iter::once(&self.0).chain(self.0.fallback.as_ref().map(|it| &it.default))
     }
 
     /// Delivers a reply that arrived on the reverse stream.
@@ -107,15 +131,13 @@ impl NodeStream {
     /// Fails if the queue is full, or during the back-off after a failure to open the stream.
     #[inline]
     pub(crate) fn send(&self, frame: &GrpcFrame, origin: Origin) -> Result<(), Status> {
-        self.0.failures.check()?;
-        let sent = self.0.state.send(frame, origin);
-        let needs_open = sent.map_err(|_| {
-            Status::resource_exhausted(
-                "the queue of the node's stream is full; the node is not reading fast enough (queue_limit)",
-            )
-        })?;
-        self.0.open_if(needs_open);
-        Ok(())
+        self.route(|driver| {
+            driver.failures.check()?;
+            let sent = driver.state.send(frame, origin);
+            let needs_open = sent.map_err(|_| queue_full())?;
+            driver.open_if(needs_open);
+            Ok(())
+        })
     }
 
     /// Enqueues a message, or parks it until the queue has capacity. Returns `true` if it was
@@ -125,12 +147,14 @@ impl NodeStream {
     ///
     /// Fails during the back-off after a failure to open the stream.
     pub(crate) fn send_or_wait(&self, frame: GrpcFrame, origin: Origin) -> Result<bool, Status> {
-        self.0.failures.check()?;
-        let sent = self.0.state.send(&frame, origin);
-        let had_capacity = sent.is_ok();
-        let wait = |origin| self.0.state.lock().park(frame, origin);
-        self.0.open_if(sent.unwrap_or_else(wait));
-        Ok(had_capacity)
+        self.route(|driver| {
+            driver.failures.check()?;
+            let sent = driver.state.send(&frame, origin);
+            let had_capacity = sent.is_ok();
+            let wait = |origin| driver.state.lock().park(frame, origin);
+            driver.open_if(sent.unwrap_or_else(wait));
+            Ok(had_capacity)
+        })
     }
 
     /// Returns the number of queued messages and their size in bytes.
@@ -165,7 +189,9 @@ impl NodeStream {
 
     /// Removes a one-way message that has not been sent yet.
     pub(crate) fn cancel_one_way(&self, number: CallNumber) {
-        self.0.state.lock().cancel_one_way(number);
+        for driver in self.drivers() {
+            driver.state.lock().cancel_one_way(number);
+        }
     }
 
     /// Returns the timeout error of a call sent at `sent`. It names the cause if the node reported
@@ -225,22 +251,22 @@ impl NodeStream {
     /// Turns a decided call into a straggler, unless the node has already answered.
     #[inline]
     pub(crate) fn detach(&self, number: CallNumber, deadline: Deadline) {
-        let timer = self.0.state.lock().detach(number, deadline);
-        match timer {
-            TimerChange::Same => {}
-            TimerChange::Earlier => self.0.earlier.notify_one(),
-            TimerChange::New => {
-                let driver = Arc::clone(&self.0);
-                let tasks = &self.0.info.tasks;
-                tasks.spawn(async move { driver.expire_stragglers().await });
-            }
+        for driver in self.drivers() {
+            driver.detach(number, deadline);
         }
     }
 
     /// Cancels a call at the node. Returns `true` if it was still unanswered.
     pub(crate) fn cancel(&self, number: CallNumber) -> bool {
-        self.0.cancel(number)
+        self.drivers().any(|driver| driver.cancel(number))
     }
+}
+
+#[cold]
+fn queue_full() -> Status {
+    Status::resource_exhausted(
+        "the queue of the node's stream is full; the node is not reading fast enough (queue_limit)",
+    )
 }
 
 impl Drop for NodeStream {
@@ -249,12 +275,7 @@ impl Drop for NodeStream {
     }
 }
 
-impl fmt::Debug for NodeStream {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let id = self.0.info.id;
-        f.debug_tuple("NodeStream").field(&id).finish()
-    }
-}
+debug_fields!(NodeStream, |it| (it.0.info.id));
 
 #[cfg(test)]
 mod tests {

@@ -2,6 +2,7 @@
 
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -23,8 +24,8 @@ use crate::net::channel::{Channels, send};
 use crate::rpc::{Deadline, MessageSize, ServerId, status};
 use crate::util::Mutex;
 use crate::wire::{
-    AttachReverse, CLIENT, ClientId, EXTENSIONS, FOLLOWS, InterleavedBody, KEEP_ALIVE,
-    MessageReader, PATH, QueueBody, ReverseBody, STREAM, StreamNumber, legacy,
+    AttachReverse, CLIENT, ClientId, EXTENSIONS, FOLLOWS, InterleavedBody, KEEP_ALIVE, LANE_OF,
+    LANE_PATH, LANES, MessageReader, PATH, QueueBody, ReverseBody, STREAM, StreamNumber, legacy,
 };
 
 /// Opens successive streams to one node.
@@ -36,6 +37,10 @@ pub(super) struct Opener {
     options: Arc<MessageOptions>,
     /// The value of the `gorums-client` header. `None` if the OS provides no randomness.
     client: Option<ClientId>,
+    /// The default lane's client id, if this is a named lane of a client that sends a node id.
+    lane_of: Option<ClientId>,
+    /// Whether the node announced support for lanes on the latest stream.
+    supports_lanes: AtomicBool,
     /// The idle timeout negotiated on the latest stream.
     idle_timeout: Mutex<Option<Duration>>,
 }
@@ -62,8 +67,34 @@ impl Opener {
             reverse_stream,
             options,
             client: ClientId::random(),
+            lane_of: None,
+            supports_lanes: AtomicBool::new(false),
             idle_timeout: Mutex::default(),
         }
+    }
+
+    /// Creates the opener of a named lane. It has its own client id, by which the server orders its
+    /// streams. If `is_linked`, they also name this opener's id as their process.
+    pub(super) fn new_lane(&self, channels: Channels, is_linked: bool) -> Self {
+        Self {
+            lane_of: self.client.clone().filter(|_| is_linked),
+            ..Self::new(channels, None, Arc::clone(&self.options))
+        }
+    }
+
+    pub(super) fn is_reverse(&self) -> bool {
+        self.reverse_stream.is_some()
+    }
+
+    /// Returns `true` if lanes can be linked to this opener's streams.
+    pub(super) fn supports_lanes(&self) -> bool {
+        self.client.is_some()
+            && !self.options.is_legacy
+            && self.supports_lanes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_supports_lanes(&self, supported: bool) {
+        self.supports_lanes.store(supported, Ordering::Relaxed);
     }
 
     /// Opens a stream that sends `body`, and `replies` to reverse calls. `follows` tells the server
@@ -80,7 +111,12 @@ impl Opener {
             return reverse_stream.open(body).map_err(fails);
         }
         let headers = self.headers(stream);
-        status::check_headers(PATH, &headers, self.options.max_header_size).map_err(fails)?;
+        let path = if self.lane_of.is_some() {
+            LANE_PATH
+        } else {
+            PATH
+        };
+        status::check_headers(path, &headers, self.options.max_header_size).map_err(fails)?;
         let body = Body::new(InterleavedBody::new(body, replies));
         let mut channel = self.channels.channel();
         let ready = channel.ready().await;
@@ -90,7 +126,7 @@ impl Opener {
         let mut request = Request::new(body);
         *request.method_mut() = Method::POST;
         *request.version_mut() = Version::HTTP_2;
-        *request.uri_mut() = Uri::from_static(PATH);
+        *request.uri_mut() = Uri::from_static(path);
         *request.headers_mut() = headers;
         if follows {
             let follows = HeaderValue::from_static("1");
@@ -112,6 +148,7 @@ impl Opener {
         if let Some(status) = status::failure(&head.headers) {
             return Err(self.refused(status));
         }
+        self.set_supports_lanes(head.headers.contains_key(LANES));
         let keepalive = KeepaliveMonitor::negotiated(&head.headers);
         *self.idle_timeout.lock() = keepalive.timeout();
         Ok(OpenedStream {
@@ -144,6 +181,9 @@ impl Opener {
         headers.insert(TE, HeaderValue::from_static("trailers"));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
         headers.insert(EXTENSIONS, HeaderValue::from_static("1"));
+        if let Some(process) = &self.lane_of {
+            headers.insert(LANE_OF, process.header());
+        }
         if let Some(client) = &self.client {
             headers.insert(CLIENT, client.header());
             headers.insert(STREAM, HeaderValue::from(stream.get()));

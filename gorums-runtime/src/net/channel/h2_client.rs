@@ -80,6 +80,18 @@ impl H2Client {
         }))
     }
 
+    /// Returns a client with the same settings and a connection of its own.
+    pub(super) fn fork(&self) -> Self {
+        let it = &self.0;
+        Self::new(
+            it.origin.clone(),
+            it.user_agent.clone(),
+            it.window,
+            it.attempts.clone(),
+            it.tasks.clone(),
+        )
+    }
+
     /// Returns the status for a call that timed out. It mentions the server's stream limit if that was reached.
     pub(crate) fn deadline_status(&self) -> Status {
         let exceeded = Deadline::exceeded();

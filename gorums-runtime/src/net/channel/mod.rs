@@ -33,7 +33,7 @@ pub(crate) struct Channels(Arc<Inner>);
 struct Inner {
     target: RwLock<Arc<Target>>,
     /// Called when a different server answers than before. Instance ids are ignored unless it is set.
-    on_new_server: OnceLock<Box<dyn Fn() + Send + Sync>>,
+    on_new_server: Arc<OnceLock<Box<dyn Fn() + Send + Sync>>>,
 }
 
 debug_fields!(Inner, |it| (it.target));
@@ -45,7 +45,7 @@ struct Target {
     bulk: OnceLock<Channel>,
     endpoint: Endpoint,
     /// The server that answered last, if it announced an instance id.
-    server: Mutex<Option<ServerId>>,
+    server: Arc<Mutex<Option<ServerId>>>,
 }
 
 impl Channels {
@@ -54,11 +54,32 @@ impl Channels {
             channel,
             bulk: OnceLock::new(),
             endpoint,
-            server: Mutex::default(),
+            server: Arc::default(),
         };
         Self(Arc::new(Inner {
             target: RwLock::new(Arc::new(target)),
-            on_new_server: OnceLock::new(),
+            on_new_server: Arc::default(),
+        }))
+    }
+
+    /// Returns channels to the same address with connections of their own. The back-off and the
+    /// server's identity stay shared, and aborting either side closes the connections of both.
+    pub(crate) fn fork(&self) -> Self {
+        let parent = self.target();
+        let endpoint = Endpoint {
+            h2_client: parent.endpoint.h2_client.as_ref().map(H2Client::fork),
+            on_goaway: watch::Sender::new(()),
+            ..parent.endpoint.clone()
+        };
+        let target = Target {
+            channel: endpoint.channel_lazy(),
+            bulk: OnceLock::new(),
+            endpoint,
+            server: Arc::clone(&parent.server),
+        };
+        Self(Arc::new(Inner {
+            target: RwLock::new(Arc::new(target)),
+            on_new_server: Arc::clone(&self.0.on_new_server),
         }))
     }
 

@@ -20,7 +20,7 @@ use crate::rpc::{Deadline, DeadlineTimer};
 use crate::server::limits::RejectDelay;
 use crate::server::peer::{DrainExpired, address};
 use crate::util::PollOnWake;
-use crate::wire::{PATH, legacy};
+use crate::wire::{LANE_PATH, PATH, legacy};
 
 /// Length of the HTTP/2 client preface. Once it has arrived, pings detect a client that goes silent.
 const PREFACE_BYTES: usize = 24;
@@ -213,7 +213,7 @@ pub(crate) struct ConnectionInfo {
 impl ConnectionInfo {
     /// Replaces this extension of `request` with its fields. Some are added only for node streams.
     pub(crate) fn reveal(mut request: http::Request<Body>) -> http::Request<Body> {
-        let is_node_stream = matches!(request.uri().path(), PATH | legacy::PATH);
+        let is_node_stream = matches!(request.uri().path(), PATH | LANE_PATH | legacy::PATH);
         let extensions = request.extensions_mut();
         if let Some(info) = extensions.remove::<Self>() {
             if is_node_stream {

@@ -83,6 +83,8 @@ struct ContextState {
     entries: RawMetadata,
     /// The stream's headers merged with the per-call metadata, computed on first use.
     metadata: OnceLock<MetadataMap>,
+    /// The result of [`Context::caller`] on a named lane, looked up on first use.
+    lane_caller: OnceLock<Option<Box<Node>>>,
     deadline: Deadline,
     abandoned: CancelFlag,
     /// Present for calls on node streams.
@@ -161,6 +163,7 @@ impl Context {
         let inner = Arc::get_mut(&mut self.state)?;
         inner.entries = RawMetadata::default();
         inner.metadata.take();
+        inner.lane_caller.take();
         inner.abandoned = CancelFlag::default();
         inner.slot = Some(DispatchSlot::default());
         Some(self)
@@ -287,8 +290,13 @@ impl Context {
     /// A member of a system has an address of its own, and is called through the system's
     /// [configuration](crate::System::configuration).
     pub fn caller(&self) -> Option<&Node> {
-        let caller = self.state.peer.extensions.get();
-        caller.map(|CallbackNode(node)| node)
+        match self.state.peer.extensions.get()? {
+            CallbackNode::Own(node) => Some(node),
+            CallbackNode::OfLane(clients, name) => {
+                let look_up = || clients.named(*name).map(Box::new);
+                self.state.lane_caller.get_or_init(look_up).as_deref()
+            }
+        }
     }
 
     /// Returns the caller's IP address and port, or `None` for other connections, such as in-memory ones.
@@ -406,6 +414,7 @@ impl ContextState {
             peer,
             entries: RawMetadata::default(),
             metadata: OnceLock::new(),
+            lane_caller: OnceLock::new(),
             deadline,
             abandoned: CancelFlag::default(),
             slot: None,

@@ -132,7 +132,9 @@ impl Members {
                 let claim = system.registry.register(member, process, end)?;
                 // The member is evidently up, so skip the back-off for our own stream to it.
                 if let Ok(node) = system.membership.now().node(member) {
-                    node.stream().retry_now();
+                    for lane in node.lanes() {
+                        lane.stream.retry_now();
+                    }
                 }
                 (member, claim)
             }

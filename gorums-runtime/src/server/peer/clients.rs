@@ -200,6 +200,13 @@ impl Clients {
         ))
     }
 
+    /// Returns the node of the connected client with this name.
+    pub(crate) fn named(&self, name: u128) -> Option<Node> {
+        let clients = &self.0.state.lock().clients;
+        let client = clients.iter().find(|client| client.name == Some(name))?;
+        Some(client.node.clone())
+    }
+
     fn remove(&self, node: &Node) {
         let clients = &mut self.0.state.lock().clients;
         clients.retain(|client| !client.node.is(node));

@@ -1,4 +1,4 @@
-//! Tracks which stream holds each node id, and resolves conflicts between processes.
+//! Tracks which process holds each node id, and resolves conflicts between processes.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -26,8 +26,8 @@ pub(super) struct IdRegistry(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// The newest stream of each member.
-    streams: HashMap<NodeId, Stream>,
+    /// The process that holds each member id.
+    holders: HashMap<NodeId, Holder>,
     /// The streams whose claimed id is not a member's.
     non_members: Vec<(NodeId, CloseHandle)>,
     /// When a duplicate of each id was last logged.
@@ -35,11 +35,20 @@ struct State {
 }
 
 #[derive(Clone, Debug)]
-struct Stream {
+struct Holder {
     process: Process,
     /// Older processes with this id. They are rejected, or two processes would keep evicting each other.
     superseded: Vec<Process>,
-    end: CloseHandle,
+    /// The process's open streams: one per lane, and those that are draining.
+    streams: Vec<CloseHandle>,
+}
+
+impl Holder {
+    fn close(&self, status: &Status) {
+        for stream in &self.streams {
+            stream.close(status.clone());
+        }
+    }
 }
 
 /// Handle that closes a stream and records the reason.
@@ -65,7 +74,7 @@ pub(crate) struct Registration {
 }
 
 impl IdRegistry {
-    /// Registers a stream of `member` and closes its previous one. The exception is a previous stream of the same named
+    /// Registers a stream of `member` and closes its previous ones. The exception is streams of the same named
     /// process, which `NamedClients` handles. The registry closes the new stream by cancelling `end`.
     ///
     /// # Errors
@@ -79,23 +88,31 @@ impl IdRegistry {
     ) -> Result<Registration, Status> {
         let mut state = self.0.lock();
         let end = CloseHandle::new(end);
-        let current = state.streams.get(&member).cloned();
+        let current = state.holders.get(&member).cloned();
         let mut superseded = current
             .as_ref()
             .map_or_else(Vec::new, |it| it.superseded.clone());
         let rival = current.as_ref().filter(|it| !it.process.is(process));
         let is_older = superseded.iter().any(|older| older.is(process));
         let is_reported = rival.is_some() && state.is_due(member);
+        let is_same = process.name.is_some() && rival.is_none();
         if !is_older {
             superseded.extend(rival.map(|rival| rival.process));
             let forgotten = superseded.len().saturating_sub(MAX_SUPERSEDED);
             superseded.drain(..forgotten);
-            let stream = Stream {
-                process,
-                superseded,
-                end: end.clone(),
-            };
-            state.streams.insert(member, stream);
+            let kept = current
+                .iter()
+                .filter(|_| is_same)
+                .flat_map(|it| &it.streams);
+            let streams = kept.chain([&end]).cloned().collect();
+            state.holders.insert(
+                member,
+                Holder {
+                    process,
+                    superseded,
+                    streams,
+                },
+            );
         }
         drop(state);
         if let Some(rival) = rival {
@@ -118,9 +135,9 @@ impl IdRegistry {
             }
         }
         if let Some(current) = current
-            && (process.name.is_none() || !current.process.is(process))
+            && !is_same
         {
-            current.end.close(Status::aborted(format!(
+            current.close(&Status::aborted(format!(
                 "another process {} has opened a stream as node {member}, which replaces this stream",
                 process.location()
             )));
@@ -161,8 +178,8 @@ impl IdRegistry {
             }
         } else {
             state.reported.remove(&node);
-            if let Some(stream) = state.streams.remove(&node) {
-                stream.end.close(Status::permission_denied(format!(
+            if let Some(holder) = state.holders.remove(&node) {
+                holder.close(&Status::permission_denied(format!(
                     "node {node} is no longer a member of this system"
                 )));
             }
@@ -234,10 +251,12 @@ impl Drop for Registration {
     fn drop(&mut self) {
         let mut state = self.registry.0.lock();
         state.non_members.retain(|(_, end)| !end.is(&self.end));
-        if let Entry::Occupied(stream) = state.streams.entry(self.node)
-            && stream.get().end.is(&self.end)
-        {
-            stream.remove();
+        if let Entry::Occupied(mut holder) = state.holders.entry(self.node) {
+            let streams = &mut holder.get_mut().streams;
+            streams.retain(|end| !end.is(&self.end));
+            if streams.is_empty() {
+                holder.remove();
+            }
         }
     }
 }
@@ -274,14 +293,14 @@ mod tests {
         assert_eq!(ended(), [false; 4]);
         let new = register(&registry, 1, Some(2), &ends[3]).expect("a newer process");
         assert!(new.end().is_none());
-        assert_eq!(ended(), [false, false, true, false]);
+        assert_eq!(ended(), [true, false, true, false]);
         let status = same.end().expect("it has ended");
         assert_eq!(status.code(), Code::Aborted);
         assert!(status.message().contains("node 1"), "{status}");
         drop((old, same));
         assert!(new.end().is_none());
         drop(new);
-        assert_eq!(registry.0.lock().streams.len(), 1);
+        assert_eq!(registry.0.lock().holders.len(), 1);
     }
 
     #[test]

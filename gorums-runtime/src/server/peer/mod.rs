@@ -27,8 +27,14 @@ use crate::net::tls::{PeerCertificate, PeerCertificates};
 use crate::rpc::NodeId;
 
 /// Request extension with the node for calling the client back.
-#[derive(Clone, Debug)]
-pub(crate) struct CallbackNode(pub(crate) Node);
+#[derive(Clone)]
+pub(crate) enum CallbackNode {
+    /// The node of this stream.
+    Own(Node),
+    /// The name of a client whose default lane carries the calls. Its node changes when that lane
+    /// reconnects, so it is looked up for each call.
+    OfLane(Clients, u128),
+}
 
 /// A client's headers, address and identity, taken from the HTTP request of a call or node stream.
 #[derive(Debug)]

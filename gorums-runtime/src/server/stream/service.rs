@@ -36,8 +36,8 @@ use crate::server::peer::{
 };
 use crate::util::{debug_fields, parse_decimal};
 use crate::wire::{
-    ACCEPTED, CLIENT, Capacity, EXTENSIONS, FOLLOWS, InterleavedBody, KEEP_ALIVE, MessageReader,
-    PATH, Queue, QueueBody, ReverseBody, SERVICE, STREAM, legacy,
+    ACCEPTED, CLIENT, Capacity, EXTENSIONS, FOLLOWS, InterleavedBody, KEEP_ALIVE, LANE_OF,
+    LANE_PATH, LANES, MessageReader, PATH, Queue, QueueBody, ReverseBody, SERVICE, STREAM, legacy,
 };
 
 /// The gRPC service that serves replica methods on node streams.
@@ -117,7 +117,8 @@ impl NodeStreams {
             .name
             .map(|name| self.named.register(name, &gone, requested.follows));
         let ordering = ordering.transpose()?;
-        let process = requested.name.map(|name| name.client.0);
+        let client_name = requested.name.map(|name| name.client);
+        let process = requested.lane_of.or(client_name).map(|name| name.0);
         let address = address(&head.extensions);
         let claimant = Process {
             name: process,
@@ -126,6 +127,11 @@ impl NodeStreams {
         let registration = members.claim(identity, claimant, &gone)?;
         let quota = self.shared.quotas.admit(address, process, limits)?;
         let clients = self.clients.as_ref().filter(|_| requested.accepts_calls);
+        if let Some((clients, name)) = clients.zip(requested.lane_of) {
+            head.extensions
+                .insert(CallbackNode::OfLane(clients.clone(), name.0));
+        }
+        let clients = clients.filter(|_| requested.lane_of.is_none());
         let client = clients.and_then(|clients| {
             let (requests, reverse) = ReverseBody::new();
             let carrier = ReverseStream::new(requests, requested.extended, gone.clone());
@@ -133,7 +139,8 @@ impl NodeStreams {
         });
         let (client, reverse) = client.unzip();
         if let Some(client) = &client {
-            head.extensions.insert(CallbackNode(client.node.clone()));
+            head.extensions
+                .insert(CallbackNode::Own(client.node.clone()));
         }
         let drain_expired = head.extensions.remove().unwrap_or_default();
         let (peer, ()) = Peer::of(Request::from_parts(headers, head.extensions, ()));
@@ -196,6 +203,7 @@ impl NodeStreams {
             headers.insert(EXTENSIONS, HeaderValue::from_static("1"));
         }
         headers.insert(FOLLOWS, HeaderValue::from_static("1"));
+        headers.insert(LANES, HeaderValue::from_static("1"));
         headers.insert(ACCEPTED, HeaderValue::from_static("1"));
         if let Some(keep_alive_header) = keep_alive_header {
             headers.insert(KEEP_ALIVE, keep_alive_header);
@@ -253,7 +261,7 @@ impl tower::Service<http::Request<Body>> for NodeStreams {
     fn call(&mut self, mut request: http::Request<Body>) -> Self::Future {
         let refused: Option<RejectDelay> = request.extensions_mut().remove();
         let opened = match request.uri().path() {
-            PATH => self.open(request),
+            PATH | LANE_PATH => self.open(request),
             legacy::PATH => self.open(legacy::decode_request(request)),
             path => Err(Status::unimplemented(format!(
                 "there is no method {path} here"
@@ -290,6 +298,8 @@ struct StreamHeaders {
     extended: bool,
     /// The stream's name, if the client gave one.
     name: Option<StreamName>,
+    /// The client name of the process's default lane, if this stream is another lane.
+    lane_of: Option<ClientName>,
     /// Whether the client's previous stream is draining, and must not be aborted.
     follows: bool,
     /// The keepalive interval that the client requests.
@@ -318,6 +328,8 @@ impl StreamHeaders {
             "a time in gRPC's notation, such as 5000m",
             keepalive::interval,
         )?;
+        let lane_of = header(headers, LANE_OF, "32 lower-case hex digits", client_name)?;
+        headers.remove(LANE_OF);
         headers.remove(CLIENT);
         headers.remove(STREAM);
         Ok(Self {
@@ -326,6 +338,7 @@ impl StreamHeaders {
             name: client
                 .zip(stream)
                 .map(|(client, number)| StreamName { client, number }),
+            lane_of,
             follows: headers.contains_key(FOLLOWS),
             keep_alive,
         })
