@@ -23,6 +23,7 @@ golden! {
     futures
     keywords
     kitchen_sink
+    lanes
     no_package
     one_way
     options_async

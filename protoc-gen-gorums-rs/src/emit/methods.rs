@@ -57,7 +57,12 @@ fn method(code: &MethodCode<'_>) -> TokenStream {
         (code.method.idempotent, quote!(.with_idempotency())),
     ];
     let facts = facts.into_iter().filter(|(holds, _)| *holds);
-    let facts: Vec<_> = facts.map(|(_, fact)| fact).collect();
+    let lane = code
+        .method
+        .lane
+        .iter()
+        .map(|lane| quote!(.with_lane(#lane)));
+    let facts: Vec<_> = facts.map(|(_, fact)| fact).chain(lane).collect();
     let descriptor = (!facts.is_empty()).then(|| {
         quote! {
             const DESCRIPTOR: gorums_runtime::MethodDescriptor =

@@ -17,6 +17,8 @@ pub(crate) struct Method {
     pub(crate) custom_return_type: Option<String>,
     /// Whether later requests may start while this method's handler runs.
     pub(crate) concurrent: bool,
+    /// The name of the connection that carries the method's calls.
+    pub(crate) lane: Option<String>,
     /// Whether `idempotency_level` is set, which allows thrifty calls.
     pub(crate) idempotent: bool,
     pub(crate) deprecated: bool,

@@ -116,6 +116,7 @@ impl Reader {
             per_node_arg: options.has(MethodOption::PerNodeArg),
             custom_return_type: custom_return_type.and_then(|(_, full_name)| full_name),
             concurrent: options.has(MethodOption::Concurrent),
+            lane: options.lane,
             idempotent: method.options.as_ref().is_some_and(|options| {
                 options.idempotency_level() != IdempotencyLevel::IdempotencyUnknown
             }),

@@ -30,6 +30,7 @@ impl Declared<'_> {
         let mut broken = self.misplaced_modifiers(call_type);
         broken.extend(self.wrong_client_stream(call_type));
         broken.extend(self.wrong_server_stream(call_type));
+        broken.extend(self.wrong_lane(call_type));
         broken
     }
 
@@ -69,6 +70,23 @@ impl Declared<'_> {
             );
         }
         broken
+    }
+
+    fn wrong_lane(&self, call_type: CallType) -> Option<String> {
+        const MAX_NAME_BYTES: usize = 32;
+        let name = self.options.lane.as_ref()?;
+        let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-');
+        if !(1..=MAX_NAME_BYTES).contains(&name.len()) || !name.bytes().all(is_allowed) {
+            return Some(format!(
+                "`gorums.lane` has the invalid name {name:?}; \
+                 use 1 to {MAX_NAME_BYTES} lower-case letters, digits, `_` or `-`"
+            ));
+        }
+        (call_type == CallType::Plain && self.shape.server_stream).then(|| {
+            "`gorums.lane` has no effect on a method that is called through tonic's client; \
+             add `gorums.quorumcall`, or remove it"
+                .to_owned()
+        })
     }
 
     fn wrong_client_stream(&self, call_type: CallType) -> Option<String> {
@@ -139,6 +157,7 @@ mod tests {
             ]
             .into(),
             custom_return_type: Some("M".to_owned()),
+            lane: None,
         };
         let declared = Declared {
             options: &options,

@@ -39,6 +39,7 @@ options! {
     CustomReturnType = "custom_return_type",
     Ordered = "ordered",
     Concurrent = "concurrent",
+    Lane = "lane",
 }
 
 impl MethodOption {
@@ -50,7 +51,7 @@ impl MethodOption {
     /// Returns the type that the option's declaration must have.
     pub(crate) fn value_type(self) -> Type {
         match self {
-            Self::CustomReturnType => Type::String,
+            Self::CustomReturnType | Self::Lane => Type::String,
             _ => Type::Bool,
         }
     }

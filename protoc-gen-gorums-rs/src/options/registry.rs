@@ -46,6 +46,7 @@ struct Imports {
 pub(crate) struct MethodOptions {
     pub(crate) set: BTreeSet<MethodOption>,
     pub(crate) custom_return_type: Option<String>,
+    pub(crate) lane: Option<String>,
 }
 
 impl MethodOptions {
@@ -201,6 +202,10 @@ impl Declaration {
                 return Err(self.wrong_type(expected));
             }
             (Type::Bool, Value::Varint(value)) => value != 0,
+            (Type::String, Value::Bytes(value)) if option == MethodOption::Lane => {
+                options.lane = Some(String::from_utf8_lossy(value).into_owned());
+                true
+            }
             (Type::String, Value::Bytes(value)) => {
                 let name = String::from_utf8_lossy(value).trim().to_owned();
                 options.custom_return_type = Some(name).filter(|name| !name.is_empty());
@@ -318,7 +323,7 @@ mod tests {
         };
         let correctable = MethodOptions {
             set: [MethodOption::Correctable].into(),
-            custom_return_type: None,
+            ..MethodOptions::default()
         };
         let (set, text) = (bool_option(50001, 1), string_option(50001, "text"));
         let none = MethodOptions::default();

@@ -155,11 +155,11 @@ fn options() -> Vec<(&'static str, bool)> {
     declared.collect()
 }
 
-/// Finds all combinations of call type, modifiers and streaming that the generator accepts. `ordered` and `concurrent`
-/// do not interact with other options, so they are checked separately.
+/// Finds all combinations of call type, modifiers and streaming that the generator accepts. `ordered`, `concurrent`
+/// and `lane` do not interact with other options, so they are checked separately.
 #[test]
 fn golden_protos_cover_every_valid_option_combination() {
-    const TOGETHER: [&str; 2] = ["ordered", "concurrent"];
+    const TOGETHER: [&str; 3] = ["ordered", "concurrent", "lane"];
     let options = options();
     assert!(options.len() > 10, "{options:?}");
     let others: Vec<_> = options
