@@ -18,7 +18,7 @@ use super::serve::BoundServer;
 use super::service::Health;
 use super::service::{ReplicaServer, Router, Servable, ServiceName};
 use super::tonic_options::{PING_INTERVAL, PING_TIMEOUT, recommended_server, with_window};
-use crate::net::io::Window;
+use crate::net::io::{KeepAlive, Window};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::RotatingCredentials;
 use crate::util::timer_or;
@@ -47,6 +47,8 @@ pub struct Server {
     /// Max time that shutdown waits for calls in flight.
     pub(crate) grace: Duration,
     pub(super) handshake_timeout: Duration,
+    /// `None` if pings are off, or `configure` may have changed their settings, which tonic 0.14 does not expose.
+    pub(super) keep_alive: Option<KeepAlive>,
     pub(super) max_connections: usize,
     pub(super) standard: StandardServices,
     /// The in-process connections on which a system calls itself. They are not encrypted.
@@ -70,6 +72,10 @@ impl Server {
             grace: Self::DEFAULT_GRACE,
             handshake_timeout: Self::DEFAULT_HANDSHAKE_TIMEOUT,
             max_connections: usize::MAX,
+            keep_alive: Some(KeepAlive {
+                interval: PING_INTERVAL,
+                timeout: PING_TIMEOUT,
+            }),
             standard: StandardServices::default(),
             pipes: None,
         }
@@ -109,6 +115,9 @@ impl Server {
     /// Configures the underlying tonic server, starting from the options of [`recommended_server`]. To enable TLS, use
     /// `tls` instead.
     ///
+    /// This hands the keepalive timeout over to tonic, which also closes connections that are merely slow. Unless you
+    /// set tonic's keepalive options yourself, call [`keep_alive`](Self::keep_alive) afterwards.
+    ///
     /// tonic's `timeout` bounds plain gRPC calls only, because tonic sees a node stream as one call that is answered at
     /// once. [`ReplicaServer::timeout`] bounds the handlers of both transports.
     ///
@@ -117,6 +126,7 @@ impl Server {
     /// # fn example(router: gorums_runtime::server::Router) -> gorums_runtime::Server {
     /// gorums_runtime::Server::new(router)
     ///     .configure(|server| server.max_connection_age(Duration::from_secs(3600)))
+    ///     .keep_alive(Duration::from_secs(10), Duration::from_secs(5))
     /// # }
     /// ```
     pub fn configure(
@@ -124,6 +134,7 @@ impl Server {
         configure: impl FnOnce(tonic::transport::Server) -> tonic::transport::Server,
     ) -> Self {
         self.transport = configure(self.transport);
+        self.keep_alive = None;
         self
     }
 
@@ -142,12 +153,17 @@ impl Server {
     /// Sends an HTTP/2 ping on a connection that has been idle for `interval`, and closes the connection unless the
     /// ping is acknowledged within `timeout`. This detects dead clients. The defaults are 10 s and 5 s; zero selects
     /// the default.
-    pub fn keep_alive(self, interval: Duration, timeout: Duration) -> Self {
-        self.configure(|server| {
-            server
-                .http2_keepalive_interval(Some(timer_or(interval, PING_INTERVAL)))
-                .http2_keepalive_timeout(Some(timer_or(timeout, PING_TIMEOUT)))
-        })
+    ///
+    /// A ping can be delayed by the data ahead of it, so the timeout is extended while the connection makes progress.
+    pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
+        let interval = timer_or(interval, PING_INTERVAL);
+        let timeout = timer_or(timeout, PING_TIMEOUT);
+        self.transport = self
+            .transport
+            .http2_keepalive_interval(Some(interval))
+            .http2_keepalive_timeout(Some(timeout));
+        self.keep_alive = Some(KeepAlive { interval, timeout });
+        self
     }
 
     /// Disables keepalive pings. If a client dies without closing its connection, the server keeps the connection and

@@ -21,6 +21,7 @@ use super::builder::Server;
 use super::error::ServerError;
 use super::listener::Listener;
 use crate::net::io::InProcess;
+use crate::util::MAX_TIMER;
 
 /// A server that listens on an address but does not serve yet. [`Server::bind`] creates it.
 #[derive(Debug)]
@@ -220,6 +221,7 @@ impl Server {
             handshake_timeout: self.handshake_timeout,
             stall_timeout: router.stall_timeout(),
             grace: self.grace,
+            keep_alive: self.keep_alive,
         };
         // No connection outlives this future, however it ends.
         let close = policy.close.clone().drop_guard();
@@ -251,9 +253,12 @@ impl Server {
             streams.cancel();
             stopping.cancel();
         };
-        let mut server = self
-            .transport
-            .layer(MapRequestLayer::new(ConnectionInfo::reveal));
+        let mut transport = self.transport;
+        if self.keep_alive.is_some() {
+            // `Http2Io` enforces the timeout.
+            transport = transport.http2_keepalive_timeout(Some(MAX_TIMER));
+        }
+        let mut server = transport.layer(MapRequestLayer::new(ConnectionInfo::reveal));
         let handlers = router.handlers().clone();
         let server = server.add_routes(router.into_routes());
         let drained = async {

@@ -18,8 +18,8 @@ use crate::client::node::{Aliases, Limits, Shared};
 use crate::client::node_state::{Connections, Reports};
 use crate::client::options::{ClientInterceptor, MessageOptions, StragglerPolicy};
 use crate::client::stream::{CallIds, ReverseService};
-use crate::net::dial::{Backoff, ConnectionOptions, Connector, EndpointHook, KeepAlive, Resolver};
-use crate::net::io::{Connection, Window};
+use crate::net::dial::{Backoff, ConnectionOptions, Connector, EndpointHook, Resolver};
+use crate::net::io::{Connection, KeepAlive, Window};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{ClientTls, RotatingCredentials, Verify};
 use crate::rpc::{LocalIdentity, MessageSize, NodeId, NodeSpec, Side, Transport, accept_calls};
@@ -451,6 +451,9 @@ impl ManagerBuilder {
     /// flight. If nothing arrives within `timeout`, the connection is closed and its calls fail
     /// with `Unavailable`. Zero selects the server's defaults: 10 s for `interval` and 5 s for
     /// `timeout`.
+    ///
+    /// A ping can be delayed by the data ahead of it, so the timeout is extended while the
+    /// connection makes progress.
     ///
     /// Node streams to servers of this crate do not need pings; see
     /// [`stream_keep_alive`](Self::stream_keep_alive). With [`Transport::Grpc`] or Go servers, only

@@ -21,10 +21,10 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use self::h2_client::{H2Client, MAX_RESET_STREAMS};
-use crate::net::dial::{ConnectionOptions, KeepAlive, PrefacedIo, Reconnector};
+use crate::net::dial::{ConnectionOptions, PrefacedIo, Reconnector};
 use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::{Address, Deadline, ExpectedPeer, NodeAddress, ServerId, Transport, status};
-use crate::util::{Mutex, RwLock, Tasks, debug_fields};
+use crate::util::{MAX_TIMER, Mutex, RwLock, Tasks, debug_fields};
 
 /// The channels to one node. Clones share them, even after the node's address changes.
 #[derive(Clone, Debug)]
@@ -224,10 +224,11 @@ impl Endpoint {
             .http2_max_concurrent_reset_streams(MAX_RESET_STREAMS)
             .http2_max_local_error_reset_streams(None);
         endpoint = with_window(endpoint, options.window(options.transport));
-        if let Some(KeepAlive { interval, timeout }) = options.keep_alive {
+        if let Some(keep_alive) = options.keep_alive {
+            // `Http2Io` enforces the timeout.
             endpoint = endpoint
-                .http2_keep_alive_interval(interval)
-                .keep_alive_timeout(timeout)
+                .http2_keep_alive_interval(keep_alive.interval)
+                .keep_alive_timeout(MAX_TIMER)
                 .keep_alive_while_idle(true);
         }
         if let Some(user_agent) = &options.user_agent {

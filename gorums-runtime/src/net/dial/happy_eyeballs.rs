@@ -13,12 +13,13 @@ use super::connector::Connector;
 use super::options::ConnectionOptions;
 use super::preface::PrefacedIo;
 use super::resolver::Resolver;
+use crate::net::io::{Http2Io, KeepAlive};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::ClientTls;
 use crate::net::tls::TlsError;
 #[cfg(unix)]
 use crate::rpc::Address;
-use crate::rpc::{NodeAddress, ProvedIdentity};
+use crate::rpc::{NodeAddress, ProvedIdentity, Side};
 use crate::util::Mutex;
 
 /// The delay before the next IP address is tried in parallel, as RFC 8305 recommends.
@@ -29,6 +30,7 @@ const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 pub(super) struct Dial {
     node: NodeAddress,
     timeout: Duration,
+    keep_alive: Option<KeepAlive>,
     connector: Connector,
     resolver: Resolver,
     last_address: Mutex<Option<LastAddress>>,
@@ -89,6 +91,7 @@ impl Dial {
         Self {
             node: node.clone(),
             timeout: options.connect_timeout,
+            keep_alive: options.keep_alive,
             connector: match &node.address {
                 #[cfg(unix)]
                 Address::Unix(path) => Connector::unix(path.clone()),
@@ -196,6 +199,7 @@ impl Dial {
             None => (connection, proved),
         };
         stage.reach(Stage::HTTP2);
+        let connection = Http2Io::new(connection, Side::Client, self.keep_alive);
         Ok(Established {
             connection: PrefacedIo::handshake(connection).await?,
             address,

@@ -11,7 +11,7 @@ mod resolver;
 pub use backoff::Backoff;
 pub(crate) use backoff::BackoffState;
 pub(crate) use connector::Connector;
-pub(crate) use options::{ConnectionOptions, EndpointHook, KeepAlive};
+pub(crate) use options::{ConnectionOptions, EndpointHook};
 pub(crate) use preface::PrefacedIo;
 pub(crate) use reconnect::Reconnector;
 pub(crate) use resolver::Resolver;

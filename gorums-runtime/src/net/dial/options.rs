@@ -8,7 +8,7 @@ use tonic::transport::Endpoint;
 use super::backoff::Backoff;
 use super::connector::Connector;
 use super::resolver::Resolver;
-use crate::net::io::Window;
+use crate::net::io::{KeepAlive, Window};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::ClientTls;
 use crate::rpc::{ExpectedPeer, LocalIdentity, NodeId, NodeSpec, Transport};
@@ -93,15 +93,6 @@ impl ConnectionOptions {
         }
         "http"
     }
-}
-
-/// The settings for HTTP/2 keepalive pings, which are also sent on idle connections.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct KeepAlive {
-    /// The idle time before a ping is sent.
-    pub(crate) interval: Duration,
-    /// The time to wait for the ping's acknowledgement.
-    pub(crate) timeout: Duration,
 }
 
 type EndpointFn = dyn Fn(&NodeSpec, Endpoint) -> Endpoint + Send + Sync;

@@ -10,12 +10,9 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
 
-use crate::net::io::{BoxedConnection, BulkTransfer, GoAwayDetector, IoBudget};
+use crate::net::io::{BulkTransfer, Http2Io, PREFACE};
 use crate::net::tls::TlsError;
 use crate::util::Flag;
-
-/// The HTTP/2 client preface. The server responds with a SETTINGS frame.
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /// The first byte from an HTTP/2 server: the high byte of a frame length, which is 0 for the first frame.
 const SETTINGS_FIRST_BYTE: u8 = 0;
@@ -29,16 +26,14 @@ const MAX_READ_AHEAD_BYTES: usize = 4096;
 /// A connection on which the server has responded to the HTTP/2 preface. h2 still performs its own handshake, so this
 /// type discards h2's preface and replays the server's first bytes.
 pub(crate) struct PrefacedIo {
-    connection: BoxedConnection,
+    connection: Http2Io,
     /// The bytes of h2's preface that remain to be discarded.
     preface_to_skip: usize,
     /// The bytes that were received before HTTP/2 took the connection over.
     unread: Vec<u8>,
     abort: Arc<Flag>,
-    budget: IoBudget,
     /// Set if the connection is dedicated to bulk transfers.
     bulk: Option<BulkTransfer>,
-    detector: GoAwayDetector,
     /// Notified of the first GOAWAY, and `None` afterwards.
     on_goaway: Option<watch::Sender<()>>,
 }
@@ -46,7 +41,7 @@ pub(crate) struct PrefacedIo {
 impl PrefacedIo {
     /// Sends the preface and waits for the first response byte. Fails if the node closes the connection or uses another
     /// protocol.
-    pub(super) async fn handshake(mut connection: BoxedConnection) -> io::Result<Self> {
+    pub(super) async fn handshake(mut connection: Http2Io) -> io::Result<Self> {
         let written = async {
             connection.write_all(PREFACE).await?;
             connection.flush().await
@@ -70,9 +65,7 @@ impl PrefacedIo {
                 preface_to_skip: PREFACE.len(),
                 unread: vec![SETTINGS_FIRST_BYTE],
                 abort: Arc::default(),
-                budget: IoBudget::default(),
                 bulk: None,
-                detector: GoAwayDetector::default(),
                 on_goaway: None,
             }),
             (Ok(_), [TLS_ALERT]) => Err(refused(TlsError::Required)),
@@ -95,12 +88,12 @@ impl PrefacedIo {
                 None => break,
             }
         }
-        !self.abort.is_set() && !GoAwayDetector::default().scan(&self.unread)
+        !self.abort.is_set() && !self.connection.has_received_goaway()
     }
 
     /// Dedicates the connection to bulk transfers.
     pub(crate) fn for_bulk(mut self) -> Self {
-        self.bulk = Some(self.budget.start_bulk());
+        self.bulk = Some(self.connection.budget().start_bulk());
         self
     }
 
@@ -108,16 +101,6 @@ impl PrefacedIo {
     pub(crate) fn notify_goaway(mut self, on_goaway: watch::Sender<()>) -> Self {
         self.on_goaway = Some(on_goaway);
         self
-    }
-
-    /// Scans received bytes for GOAWAY.
-    fn scan(&mut self, bytes: &[u8]) {
-        if self.on_goaway.is_some()
-            && self.detector.scan(bytes)
-            && let Some(on_goaway) = self.on_goaway.take()
-        {
-            on_goaway.send_replace(());
-        }
     }
 
     /// Returns the signal that aborts the connection.
@@ -146,14 +129,14 @@ impl AsyncRead for PrefacedIo {
             let mut unread = std::mem::take(&mut self.unread);
             self.unread = unread.split_off(unread.len().min(buffer.remaining()));
             buffer.put_slice(&unread);
-            self.scan(&unread);
             return Poll::Ready(Ok(()));
         }
-        let before = buffer.filled().len();
-        let read = self.connection.as_mut().poll_read(cx, buffer);
-        let bytes = &buffer.filled()[before..];
-        self.budget.charge(cx, bytes.len());
-        self.scan(bytes);
+        let read = Pin::new(&mut self.connection).poll_read(cx, buffer);
+        if self.connection.has_received_goaway()
+            && let Some(on_goaway) = self.on_goaway.take()
+        {
+            on_goaway.send_replace(());
+        }
         if read.is_pending() && self.abort.poll_set(cx).is_ready() {
             return Poll::Ready(Err(aborted()));
         }
@@ -170,8 +153,7 @@ impl AsyncWrite for PrefacedIo {
         if self.preface_to_skip > 0 {
             return Poll::Ready(Ok(self.skip(bytes)));
         }
-        let written = self.connection.as_mut().poll_write(cx, bytes);
-        self.budget.count_written(cx, written)
+        Pin::new(&mut self.connection).poll_write(cx, bytes)
     }
 
     fn poll_write_vectored(
@@ -183,8 +165,7 @@ impl AsyncWrite for PrefacedIo {
             let skipped = bytes.iter().map(|slice| self.skip(slice)).sum();
             return Poll::Ready(Ok(skipped));
         }
-        let written = self.connection.as_mut().poll_write_vectored(cx, bytes);
-        self.budget.count_written(cx, written)
+        Pin::new(&mut self.connection).poll_write_vectored(cx, bytes)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -192,11 +173,11 @@ impl AsyncWrite for PrefacedIo {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.connection.as_mut().poll_flush(cx)
+        Pin::new(&mut self.connection).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.connection.as_mut().poll_shutdown(cx)
+        Pin::new(&mut self.connection).poll_shutdown(cx)
     }
 }
 

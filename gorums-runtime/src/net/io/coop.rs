@@ -1,6 +1,5 @@
 //! Makes busy connections yield, by charging their bytes to tokio's cooperative budget.
 
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
@@ -47,18 +46,6 @@ impl IoBudget {
                 Poll::Pending => return,
             }
         }
-    }
-
-    /// The same for the outcome of a write.
-    pub(crate) fn count_written(
-        &self,
-        cx: &mut Context<'_>,
-        written: Poll<io::Result<usize>>,
-    ) -> Poll<io::Result<usize>> {
-        if let Poll::Ready(Ok(bytes)) = &written {
-            self.charge(cx, *bytes);
-        }
-        written
     }
 }
 

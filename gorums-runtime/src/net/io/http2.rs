@@ -1,99 +1,174 @@
-//! HTTP/2 frame and window sizes, and GOAWAY detection.
+//! The byte stream beneath h2, at both ends of a connection.
 
-/// The maximum HTTP/2 frame size that both ends announce. h2 0.4 writes each frame separately, so the default of 16 KiB
-/// costs a sixth of the throughput (1 KiB calls, 64 in flight).
-pub(crate) const MAX_FRAME_BYTES: u32 = 128 * 1024;
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 
-/// The HTTP/2 receive windows of a connection and of each of its streams.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Window(u32);
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::task::coop::has_budget_remaining;
 
-impl Window {
-    /// The default for node streams, where all calls share one HTTP/2 stream. It equals grpc-go's maximum.
-    pub(crate) const NODE_STREAM: Self = Self(16 << 20);
+use super::coop::IoBudget;
+use super::frames::FrameScanner;
+use super::keepalive::{Heartbeat, KeepAlive, Watchdog};
+use super::{BoxedConnection, Connection};
+use crate::rpc::Side;
 
-    /// The default for replies over plain gRPC, where each call has its own stream.
-    ///
-    /// The application may read these slowly. h2 0.4 sends WINDOW_UPDATE only after a third of the window is consumed,
-    /// so a larger window would make a slow reader look stalled to the server.
-    pub(crate) const PER_CALL: Self = Self(2 << 20);
-
-    /// Creates a stream window of `bytes`, clamped to between 64 KiB and 1 GiB.
-    pub(crate) fn new(bytes: usize) -> Self {
-        Self(bytes.clamp(64 << 10, 1 << 30) as u32)
-    }
-
-    pub(crate) fn stream(self) -> u32 {
-        self.0
-    }
-
-    /// Returns a connection window that lets a stream fill its own window with small messages.
-    ///
-    /// h2 0.4 charges `256 - len` bytes for each buffered DATA frame shorter than 256 bytes, and closes the connection
-    /// when the charges exceed half the connection window. The smallest node stream frame has 20 bytes, and is charged
-    /// 11.8 times its size.
-    pub(crate) fn connection(self) -> u32 {
-        self.0.saturating_mul(24).min(i32::MAX as u32)
-    }
+/// A connection that charges its bytes to an I/O budget, detects GOAWAY frames and enforces the keepalive timeout.
+pub(crate) struct Http2Io {
+    connection: BoxedConnection,
+    budget: IoBudget,
+    input: FrameScanner,
+    output: FrameScanner,
+    /// Whether the last write or flush found the socket's buffer full.
+    is_write_blocked: bool,
+    watchdog: Option<Watchdog>,
+    heartbeat: Heartbeat,
 }
 
-/// The size of a frame header: length (3 bytes), type, flags and stream id (4 bytes).
-const FRAME_HEADER_BYTES: usize = 9;
+impl Http2Io {
+    /// Wraps a new connection. With `keep_alive`, hyper must send the pings, and its own timeout must be disabled.
+    pub(crate) fn new(
+        connection: BoxedConnection,
+        side: Side,
+        keep_alive: Option<KeepAlive>,
+    ) -> Self {
+        let (input, output) = match side {
+            Side::Client => (FrameScanner::default(), FrameScanner::with_preface()),
+            Side::Server => (FrameScanner::with_preface(), FrameScanner::default()),
+        };
+        Self {
+            connection,
+            budget: IoBudget::default(),
+            input,
+            output,
+            is_write_blocked: false,
+            watchdog: keep_alive.map(Watchdog::new),
+            heartbeat: Heartbeat::default(),
+        }
+    }
 
-/// The frame type of GOAWAY.
-const GO_AWAY: u8 = 7;
+    pub(crate) fn budget(&self) -> &IoBudget {
+        &self.budget
+    }
 
-/// A scanner for GOAWAY frames. h2 0.4 does not report a graceful GOAWAY to open streams.
-#[derive(Debug, Default)]
-pub(crate) struct GoAwayDetector {
-    /// A partial frame header, of which `filled` bytes are valid.
-    header: [u8; FRAME_HEADER_BYTES],
-    filled: usize,
-    /// The payload bytes remaining in the current frame.
-    remaining: usize,
-}
+    pub(crate) fn has_received_goaway(&self) -> bool {
+        self.input.has_goaway
+    }
 
-impl GoAwayDetector {
-    /// Scans the next bytes of the connection. Returns `true` if they complete the header of a GOAWAY frame.
+    pub(crate) fn has_sent_goaway(&self) -> bool {
+        self.output.has_goaway
+    }
+
     #[inline]
-    pub(crate) fn scan(&mut self, mut bytes: &[u8]) -> bool {
-        let mut found = false;
-        while !bytes.is_empty() {
-            let skipped = self.remaining.min(bytes.len());
-            self.remaining -= skipped;
-            bytes = &bytes[skipped..];
-            let taken = (FRAME_HEADER_BYTES - self.filled).min(bytes.len());
-            self.header[self.filled..][..taken].copy_from_slice(&bytes[..taken]);
-            self.filled += taken;
-            bytes = &bytes[taken..];
-            if self.filled == FRAME_HEADER_BYTES {
-                let [a, b, c, kind, ..] = self.header;
-                self.remaining = u32::from_be_bytes([0, a, b, c]) as usize;
-                self.filled = 0;
-                found |= kind == GO_AWAY;
-            }
+    fn record_progress(&mut self) {
+        if let Some(watchdog) = &mut self.watchdog {
+            watchdog.record_progress();
         }
-        found
+    }
+
+    /// Fails if the peer has not responded in time. A blocked write counts as a ping, since no ping can get past it.
+    #[inline]
+    fn check_alive(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        let is_waiting = self.is_write_blocked || self.output.pings > self.input.ping_acks;
+        match &mut self.watchdog {
+            Some(watchdog) if is_waiting => watchdog.check(cx),
+            _ => Ok(()),
+        }
+    }
+
+    /// Polls a write or a flush, after any unfinished heartbeat.
+    #[inline]
+    fn poll_output<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
+    ) -> Poll<io::Result<T>> {
+        if self
+            .heartbeat
+            .poll_finish(&mut self.connection, cx)
+            .is_ready()
+            && let Poll::Ready(result) = operation(self.connection.as_mut(), cx)
+        {
+            // A write to a dead peer succeeds too, but only a live peer drains a full buffer.
+            if std::mem::take(&mut self.is_write_blocked) {
+                self.record_progress();
+            }
+            return Poll::Ready(result);
+        }
+        // Without budget, the operation merely yielded.
+        self.is_write_blocked |= has_budget_remaining();
+        self.check_alive(cx)?;
+        Poll::Pending
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn goaway_is_detected_for_any_chunking() {
-        let data = b"\0\0\x09\0\0\0\0\0\x01\0\0\x08\x07\0\0\0\0\0";
-        let settings = b"\0\0\0\x04\x01\0\0\0\0";
-        let go_away = b"\0\0\x08\x07\0\0\0\0\0\0\0\0\x01\0\0\0\0";
-        let all = [&data[..], settings, go_away, settings].concat();
-        for length in 1..=all.len() {
-            let mut detector = GoAwayDetector::default();
-            let results = all.chunks(length).map(|bytes| detector.scan(bytes));
-            let results: Vec<_> = results.collect();
-            assert_eq!(results.iter().filter(|found| **found).count(), 1);
-            let at = (data.len() + settings.len() + FRAME_HEADER_BYTES - 1) / length;
-            assert!(results[at], "in pieces of {length}");
+impl AsyncRead for Http2Io {
+    #[inline]
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        if self.connection.as_mut().poll_read(cx, buffer)?.is_pending() {
+            self.check_alive(cx)?;
+            return Poll::Pending;
         }
+        let bytes = &buffer.filled()[before..];
+        self.budget.charge(cx, bytes.len());
+        self.input.scan(bytes);
+        // An unsolicited acknowledgement must not answer a later ping.
+        self.input.ping_acks = self.input.ping_acks.min(self.output.pings);
+        self.heartbeat.record_read(bytes.len());
+        self.record_progress();
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for Http2Io {
+    #[inline]
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(cx, &[io::IoSlice::new(bytes)])
+    }
+
+    #[inline]
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        slices: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let written = ready!(self.poll_output(cx, |io, cx| io.poll_write_vectored(cx, slices)))?;
+        let mut unscanned = written;
+        for slice in slices {
+            let len = unscanned.min(slice.len());
+            self.output.scan(&slice[..len]);
+            unscanned -= len;
+        }
+        self.budget.charge(cx, written);
+        self.heartbeat.record_write();
+        // If this was a ping, its timeout starts now.
+        self.check_alive(cx)?;
+        Poll::Ready(Ok(written))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.connection.is_write_vectored()
+    }
+
+    #[inline]
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        // h2 0.4 flushes after every round of reads, even if it has written nothing.
+        if self.output.can_insert() {
+            self.heartbeat.start_if_due();
+        }
+        self.poll_output(cx, |io, cx| io.poll_flush(cx))
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.poll_output(cx, |io, cx| io.poll_shutdown(cx))
     }
 }

@@ -1,10 +1,16 @@
 //! Byte streams of any kind, and wrappers around them.
 
 mod coop;
+mod frames;
 mod http2;
+mod keepalive;
+mod settings;
 
 pub(crate) use coop::{BulkTransfer, IoBudget, mark_bulk};
-pub(crate) use http2::{GoAwayDetector, MAX_FRAME_BYTES, Window};
+pub(crate) use frames::PREFACE;
+pub(crate) use http2::Http2Io;
+pub(crate) use keepalive::KeepAlive;
+pub(crate) use settings::{MAX_FRAME_BYTES, Window};
 
 use std::io;
 use std::pin::Pin;

@@ -14,16 +14,13 @@ use tonic::body::Body;
 use tonic::transport::server::Connected;
 
 use super::{AcceptedConnection, Origin};
-use crate::net::io::{BoxedConnection, Connection, GoAwayDetector, IoBudget};
+use crate::net::io::{Http2Io, IoBudget, KeepAlive, PREFACE};
 use crate::observe::telemetry;
-use crate::rpc::{Deadline, DeadlineTimer};
+use crate::rpc::{Deadline, DeadlineTimer, Side};
 use crate::server::limits::RejectDelay;
 use crate::server::peer::{DrainExpired, address};
 use crate::util::PollOnWake;
 use crate::wire::{LANE_PATH, PATH, legacy};
-
-/// Length of the HTTP/2 client preface. Once it has arrived, pings detect a client that goes silent.
-const PREFACE_BYTES: usize = 24;
 
 /// First byte of a TLS handshake. The HTTP/2 preface starts with a letter instead.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -31,7 +28,7 @@ const TLS_HANDSHAKE: u8 = 0x16;
 /// A connection that the server can force to close, by failing its I/O. tonic 0.14 would otherwise keep it open until
 /// its last call ends.
 pub(crate) struct ServerConnection {
-    connection: BoxedConnection,
+    connection: Http2Io,
     info: ConnectionInfo,
     policy: ClosePolicy,
     /// Completes when the server closes all connections.
@@ -41,8 +38,6 @@ pub(crate) struct ServerConnection {
     handshake: Option<(DeadlineTimer, Cancelled)>,
     /// Bytes of the HTTP/2 preface read so far.
     read: usize,
-    /// Scans the output for a GOAWAY, which hyper 1 does not report to open streams. `None` once one was sent.
-    written: Option<GoAwayDetector>,
     /// Expires when the grace period after the GOAWAY ends.
     drain_timer: Option<DeadlineTimer>,
     /// Expires when a write has been blocked for the stall timeout. `None` while no write is blocked.
@@ -66,6 +61,8 @@ pub(crate) struct ClosePolicy {
     pub(crate) handshake_timeout: Duration,
     /// Max time that a write may stay blocked.
     pub(crate) stall_timeout: Duration,
+    /// `None` if pings are off, or hyper enforces their timeout.
+    pub(crate) keep_alive: Option<KeepAlive>,
     /// How long clients may stay on a connection after its GOAWAY, and how long a close lingers.
     pub(crate) grace: Duration,
 }
@@ -78,18 +75,18 @@ impl ServerConnection {
     ) -> Self {
         let cancelled = |token: &CancellationToken| Box::pin(token.clone().cancelled_owned());
         let stopping = cancelled(&policy.stopping);
+        let connection = Http2Io::new(accepted.connection, Side::Server, policy.keep_alive);
         Self {
-            connection: accepted.connection,
             info: ConnectionInfo {
                 origin: accepted.origin,
-                io_budget: IoBudget::default(),
+                io_budget: connection.budget().clone(),
                 drain_expired: DrainExpired::default(),
                 refused: RejectDelay::default(),
             },
             closed: PollOnWake::new(cancelled(&policy.close)),
             handshake: Some((after(policy.handshake_timeout), stopping)),
             read: 0,
-            written: Some(GoAwayDetector::default()),
+            connection,
             drain_timer: None,
             stalled: None,
             linger: None,
@@ -121,9 +118,9 @@ impl ServerConnection {
     fn poll_write_with<T>(
         &mut self,
         cx: &mut Context<'_>,
-        operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
+        operation: impl FnOnce(Pin<&mut Http2Io>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
-        let outcome = operation(self.connection.as_mut(), cx);
+        let outcome = operation(Pin::new(&mut self.connection), cx);
         if outcome.is_ready() {
             self.stalled = None;
             return outcome;
@@ -152,7 +149,7 @@ impl ServerConnection {
         }
         let mut discarded = [0; 4096];
         let mut discarded = ReadBuf::new(&mut discarded);
-        match ready!(self.connection.as_mut().poll_read(cx, &mut discarded)) {
+        match ready!(Pin::new(&mut self.connection).poll_read(cx, &mut discarded)) {
             Ok(()) if !discarded.filled().is_empty() => {
                 // One read per poll, so that a client that floods the connection cannot occupy the thread.
                 cx.waker().wake_by_ref();
@@ -174,17 +171,8 @@ impl ServerConnection {
             telemetry::handshake_failed(why, address(&extensions));
         }
         self.read += bytes.len();
-        if self.read >= PREFACE_BYTES {
+        if self.read >= PREFACE.len() {
             self.handshake = None;
-        }
-    }
-
-    /// Starts the grace period if `bytes` contain a GOAWAY.
-    fn on_written(&mut self, bytes: &[u8]) {
-        let written = &mut self.written;
-        if written.as_mut().is_some_and(|frames| frames.scan(bytes)) {
-            *written = None;
-            self.drain_timer = Some(after(self.policy.grace));
         }
     }
 }
@@ -235,9 +223,8 @@ impl AsyncRead for ServerConnection {
     ) -> Poll<io::Result<()>> {
         self.poll_open(cx)?;
         let before = buffer.filled().len();
-        let outcome = self.connection.as_mut().poll_read(cx, buffer);
+        let outcome = Pin::new(&mut self.connection).poll_read(cx, buffer);
         let read = &buffer.filled()[before..];
-        self.info.io_budget.charge(cx, read.len());
         self.on_read(read);
         outcome
     }
@@ -270,17 +257,14 @@ impl AsyncWrite for ServerConnection {
         cx: &mut Context<'_>,
         bytes: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        let was_draining = self.connection.has_sent_goaway();
         let written = self.poll_write_with(cx, |connection, cx| {
             connection.poll_write_vectored(cx, bytes)
         });
-        if let Poll::Ready(Ok(mut written)) = written {
-            for bytes in bytes {
-                let passed = written.min(bytes.len());
-                self.on_written(&bytes[..passed]);
-                written -= passed;
-            }
+        if !was_draining && self.connection.has_sent_goaway() {
+            self.drain_timer = Some(after(self.policy.grace));
         }
-        self.info.io_budget.count_written(cx, written)
+        written
     }
 
     fn is_write_vectored(&self) -> bool {

@@ -1,0 +1,113 @@
+//! Follows the HTTP/2 frames in one direction of a connection.
+
+/// The bytes that a client sends before its first frame.
+pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+
+/// The size of a frame header: length (3 bytes), type, flags and stream id (4 bytes).
+const HEADER_BYTES: usize = 9;
+
+// Frame types.
+const HEADERS: u8 = 1;
+const PING: u8 = 6;
+const GOAWAY: u8 = 7;
+const CONTINUATION: u8 = 9;
+
+// Frame flags.
+const ACK: u8 = 1;
+const END_HEADERS: u8 = 4;
+
+/// A parser of frame headers, for the events that h2 0.4 and hyper 1 do not report.
+#[derive(Debug, Default)]
+pub(super) struct FrameScanner {
+    /// A partial frame header, of which `filled` bytes are valid.
+    header: [u8; HEADER_BYTES],
+    filled: usize,
+    /// The bytes before the next frame header.
+    remaining: usize,
+    /// Whether any frame may come next. The first must be SETTINGS, and a header block must be contiguous.
+    allows_any_frame: bool,
+    pub(super) pings: u64,
+    pub(super) ping_acks: u64,
+    pub(super) has_goaway: bool,
+}
+
+impl FrameScanner {
+    /// Creates a scanner for a client's output, which starts with the preface.
+    pub(super) fn with_preface() -> Self {
+        Self {
+            remaining: PREFACE.len(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns whether a frame can be inserted at the current position.
+    pub(super) fn can_insert(&self) -> bool {
+        self.allows_any_frame && self.filled == 0 && self.remaining == 0
+    }
+
+    #[inline]
+    pub(super) fn scan(&mut self, mut bytes: &[u8]) {
+        while bytes.len() > self.remaining {
+            bytes = &bytes[std::mem::take(&mut self.remaining)..];
+            if self.filled == 0
+                && let Some((header, rest)) = bytes.split_first_chunk()
+            {
+                self.record(*header);
+                bytes = rest;
+                continue;
+            }
+            self.header[self.filled] = bytes[0];
+            self.filled = (self.filled + 1) % HEADER_BYTES;
+            bytes = &bytes[1..];
+            if self.filled == 0 {
+                self.record(self.header);
+            }
+        }
+        self.remaining -= bytes.len();
+    }
+
+    #[inline]
+    fn record(&mut self, [a, b, c, kind, flags, ..]: [u8; HEADER_BYTES]) {
+        self.remaining = u32::from_be_bytes([0, a, b, c]) as usize;
+        self.allows_any_frame = true;
+        match kind {
+            HEADERS | CONTINUATION => self.allows_any_frame = flags & END_HEADERS != 0,
+            PING if flags & ACK == 0 => self.pings += 1,
+            PING => self.ping_acks += 1,
+            GOAWAY => self.has_goaway = true,
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn chunking_does_not_affect_events_or_boundaries() {
+        let frames = [
+            (PING, 0),
+            (HEADERS, 0),
+            (CONTINUATION, END_HEADERS),
+            (PING, ACK),
+            (GOAWAY, 0),
+        ];
+        let (mut bytes, mut boundaries) = (PREFACE.to_vec(), Vec::new());
+        for (kind, flags) in frames {
+            bytes.extend([0, 0, 8, kind, flags, 0, 0, 0, 0]);
+            bytes.extend([GOAWAY; 8]);
+            boundaries.extend((kind != HEADERS).then_some(bytes.len()));
+        }
+        for size in 1..=bytes.len() {
+            let (mut scanner, mut position) = (FrameScanner::with_preface(), 0);
+            for chunk in bytes.chunks(size) {
+                scanner.scan(chunk);
+                position += chunk.len();
+                assert_eq!(scanner.can_insert(), boundaries.contains(&position));
+                assert_eq!(scanner.has_goaway, position >= bytes.len() - 8);
+            }
+            assert_eq!((scanner.pings, scanner.ping_acks), (1, 1));
+        }
+    }
+}
