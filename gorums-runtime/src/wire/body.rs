@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::fmt::Debug;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -11,6 +11,7 @@ use futures::FutureExt;
 use http_body::Frame;
 use tokio::sync::oneshot;
 
+use super::compression::Compressor;
 use super::ids::StreamNumber;
 use super::send_buffer::Batch;
 use super::send_queue::BatchSource;
@@ -133,6 +134,8 @@ pub(crate) struct InterleavedBody<Q> {
     reverse: Option<ReverseBody>,
     /// The two sources alternate, so that neither starves.
     is_reverse_first: bool,
+    /// Set once the peer has accepted an encoding.
+    compressor: Arc<OnceLock<Compressor>>,
 }
 
 impl<Q> InterleavedBody<Q> {
@@ -141,12 +144,31 @@ impl<Q> InterleavedBody<Q> {
             own,
             reverse,
             is_reverse_first: false,
+            compressor: Arc::default(),
         }
+    }
+
+    /// Returns the cell that enables compression. A client sets it after it has started to send the body.
+    pub(crate) fn compressor(&self) -> Arc<OnceLock<Compressor>> {
+        Arc::clone(&self.compressor)
     }
 }
 
 impl<Q: BatchSource> MessageSource for InterleavedBody<Q> {
     fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
+        let messages = ready!(self.poll_sources(cx));
+        Poll::Ready(match self.compressor.get() {
+            Some(compressor) => {
+                messages.map(|batch| WholeMessages(compressor.compress_batch(batch.0)))
+            }
+            None => messages,
+        })
+    }
+}
+
+impl<Q: BatchSource> InterleavedBody<Q> {
+    #[inline]
+    fn poll_sources(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
         let Some(reverse) = &mut self.reverse else {
             return self.own.poll_messages(cx);
         };

@@ -11,6 +11,8 @@ pub(super) mod key {
     pub(crate) const STATUS: u8 = 3 << 3 | 2;
     pub(crate) const ENTRY: u8 = 4 << 3 | 2;
     pub(crate) const PAYLOAD: u8 = 5 << 3 | 2;
+    /// The first field of a message whose payload is compressed.
+    pub(crate) const UNCOMPRESSED_SIZE: u8 = 12 << 3;
     pub(crate) const ENTRY_KEY: u8 = 1 << 3 | 2;
     pub(crate) const ENTRY_VALUE: u8 = 2 << 3 | 2;
 }

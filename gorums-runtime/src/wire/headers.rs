@@ -30,6 +30,9 @@ pub(crate) const ACCEPTED: &str = "gorums-accepted";
 /// The header that announces support for the protocol extensions.
 pub(crate) const EXTENSIONS: &str = "gorums-ext";
 
+/// The header that lists the payload encodings that its sender accepts, separated by commas.
+pub(super) const ACCEPT_ENCODING: &str = "gorums-accept-encoding";
+
 /// The header that carries the client id.
 pub(crate) const CLIENT: &str = "gorums-client";
 

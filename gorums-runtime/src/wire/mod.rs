@@ -3,6 +3,7 @@
 mod body;
 mod budget;
 mod buffer;
+mod compression;
 mod decode;
 mod encode;
 mod fields;
@@ -19,6 +20,7 @@ pub(crate) use body::{
 };
 pub(crate) use budget::{ByteBudget, Capacity};
 pub(crate) use buffer::{GrpcFrame, Payload};
+pub(crate) use compression::{Algorithm, Compressor, Decompressor};
 pub(crate) use decode::{RpcStatus, StreamMessage, replace_entries};
 pub(crate) use encode::{CANCEL, END, MessageHeader, MethodName};
 pub(crate) use fields::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, RawMetadata};

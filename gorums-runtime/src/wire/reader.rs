@@ -11,9 +11,13 @@ use tokio::time::Instant;
 use tonic::Status;
 use tonic::body::Body;
 
+use super::compression::{Decompressor, split_compressed};
 use super::decode::StreamMessage;
 use super::prefix::{PREFIX_BYTES, decode_prefix};
 use crate::rpc::status;
+
+/// The reader yields after decompressing this much, because one small chunk can expand to gigabytes.
+const DECOMPRESSED_BYTES_PER_YIELD: usize = 256 * 1024;
 
 /// A reader of a node stream's incoming messages. It ends at the first error.
 #[derive(Debug)]
@@ -38,6 +42,12 @@ impl MessageReader {
         }
     }
 
+    /// Accepts compressed payloads. The size limit applies to their uncompressed size.
+    pub(crate) fn with_decompressor(mut self, decompressor: Decompressor) -> Self {
+        self.deframer.decompressor = decompressor;
+        self
+    }
+
     /// Returns the arrival time of the latest chunk.
     pub(crate) fn received_at(&self) -> Instant {
         self.received_at
@@ -52,6 +62,9 @@ impl MessageReader {
     #[inline]
     pub(crate) fn next(&mut self) -> Result<Option<Received<'_>>, Status> {
         let Self { body, deframer, .. } = self;
+        if deframer.decompressed_bytes >= DECOMPRESSED_BYTES_PER_YIELD {
+            return Ok(None);
+        }
         deframer.next().inspect_err(|_| *body = None)
     }
 
@@ -75,6 +88,15 @@ impl MessageReader {
             let Some(body) = &mut self.body else {
                 return Poll::Ready(Ok(false));
             };
+            if self.deframer.decompressed_bytes >= DECOMPRESSED_BYTES_PER_YIELD {
+                self.deframer.decompressed_bytes = 0;
+                cx.waker().wake_by_ref();
+                return Poll::Pending;
+            }
+            if !self.deframer.bytes.is_empty() {
+                // Resume the chunk that the yield interrupted.
+                return Poll::Ready(Ok(true));
+            }
             let Some(frame) = ready!(Pin::new(body).poll_frame(cx)?) else {
                 return Poll::Ready(if self.deframer.is_between_messages() {
                     Ok(false)
@@ -127,6 +149,9 @@ pub(crate) struct Deframer {
     assembled: Bytes,
     /// The remaining bytes of an oversized message.
     to_skip: usize,
+    decompressor: Decompressor,
+    /// The bytes decompressed since the reader last yielded.
+    decompressed_bytes: usize,
 }
 
 /// The result of reading one message.
@@ -159,6 +184,8 @@ impl Deframer {
             partial: BytesMut::new(),
             assembled: Bytes::new(),
             to_skip: 0,
+            decompressor: Decompressor::default(),
+            decompressed_bytes: 0,
         }
     }
 
@@ -176,7 +203,7 @@ impl Deframer {
     /// Returns the next message, if it is complete. An error ends the stream, because the message boundaries are lost.
     #[inline]
     pub(crate) fn next(&mut self) -> Result<Option<Received<'_>>, Status> {
-        let Some(next) = self.find()? else {
+        let Some(mut next) = self.find()? else {
             // Release the chunk, so that h2 can reuse its buffer.
             self.bytes = Bytes::new();
             self.assembled = Bytes::new();
@@ -184,6 +211,9 @@ impl Deframer {
             self.last = 0..0;
             return Ok(None);
         };
+        if self.decompressor.is_enabled() {
+            next = self.decompress(next)?;
+        }
         Ok(Some(match next {
             Next::InPlace(range) => {
                 self.last = range.clone();
@@ -235,6 +265,34 @@ impl Deframer {
             }
         }
         self.find_partial()
+    }
+
+    /// Replaces a compressed message with its original.
+    #[cold]
+    fn decompress(&mut self, next: Next) -> Result<Next, Status> {
+        let message = match &next {
+            Next::InPlace(range) => &self.bytes[range.clone()],
+            Next::Assembled | Next::TooLarge(_) => &self.assembled[..],
+        };
+        let Some((size, fields)) = split_compressed(message) else {
+            return Ok(next);
+        };
+        if size > self.max_bytes {
+            self.assembled =
+                Bytes::copy_from_slice(&fields[..fields.len().min(OVERSIZED_PEEK_BYTES)]);
+            return Ok(Next::TooLarge(size));
+        }
+        if let Next::TooLarge(_) = next {
+            return Ok(next);
+        }
+        self.assembled = self.decompressor.decompress(fields, size)?;
+        self.decompressed_bytes += size;
+        let len = self.assembled.len();
+        Ok(if len > self.max_bytes {
+            Next::TooLarge(len)
+        } else {
+            Next::Assembled
+        })
     }
 
     /// Handles a message that spans chunks or is oversized.

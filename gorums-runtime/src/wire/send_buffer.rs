@@ -330,7 +330,7 @@ impl Batch {
 
 /// Pads `bytes` to at least `min_bytes` by adding an unknown field, which receivers skip, to the last message.
 #[cold]
-fn padded(bytes: &[u8], min_bytes: usize) -> Bytes {
+pub(super) fn padded(bytes: &[u8], min_bytes: usize) -> Bytes {
     let mut last = 0;
     let len = loop {
         let Some((_, len)) = decode_prefix(&bytes[last..]) else {

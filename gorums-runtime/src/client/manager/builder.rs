@@ -666,18 +666,23 @@ impl ManagerBuilder {
         self
     }
 
-    /// Compresses requests over plain gRPC, once per call, if that makes them smaller. Node streams
-    /// ignore this option. A node that does not accept the encoding answers `Unimplemented`.
-    /// Requires the `gzip` or `zstd` feature.
+    /// Compresses requests with `encoding` if that makes them smaller. Requires the `gzip` or `zstd`
+    /// feature.
+    ///
+    /// On a node stream, requests of at least 1 KiB are compressed, separately for each node, once the
+    /// node has announced that it [accepts](crate::server::ReplicaServer::accept_compressed) the
+    /// encoding. That takes one round trip after the stream opens. Other nodes receive them uncompressed.
+    ///
+    /// Over plain gRPC, a request is compressed once per call. A node that does not accept the
+    /// encoding answers `Unimplemented`.
     #[cfg(any(feature = "gzip", feature = "zstd"))]
     pub fn send_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
         self.messages.send_compressed = Some(encoding);
         self
     }
 
-    /// Accepts replies compressed with `encoding` over plain gRPC. Node streams ignore this option.
-    /// Call it again to add more encodings, in order of preference. Requires the `gzip` or `zstd`
-    /// feature.
+    /// Accepts replies compressed with `encoding` on both transports. Call it again to add more
+    /// encodings. Requires the `gzip` or `zstd` feature.
     #[cfg(any(feature = "gzip", feature = "zstd"))]
     pub fn accept_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
         self.messages.accept_compressed.push(encoding);

@@ -24,8 +24,9 @@ use crate::net::channel::{Channels, send};
 use crate::rpc::{Deadline, MessageSize, ServerId, status};
 use crate::util::Mutex;
 use crate::wire::{
-    AttachReverse, CLIENT, ClientId, EXTENSIONS, FOLLOWS, InterleavedBody, KEEP_ALIVE, LANE_OF,
-    LANE_PATH, LANES, MessageReader, PATH, QueueBody, ReverseBody, STREAM, StreamNumber, legacy,
+    AttachReverse, CLIENT, ClientId, Compressor, Decompressor, EXTENSIONS, FOLLOWS,
+    InterleavedBody, KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MessageReader, PATH, QueueBody,
+    ReverseBody, STREAM, StreamNumber, legacy,
 };
 
 /// Opens successive streams to one node.
@@ -117,13 +118,14 @@ impl Opener {
             PATH
         };
         status::check_headers(path, &headers, self.options.max_header_size).map_err(fails)?;
-        let body = Body::new(InterleavedBody::new(body, replies));
+        let body = InterleavedBody::new(body, replies);
+        let compressor = body.compressor();
         let mut channel = self.channels.channel();
         let ready = channel.ready().await;
         ready.map_err(|error| {
             StreamEnd::new(status::unavailable(error.into()), BackoffAction::None)
         })?;
-        let mut request = Request::new(body);
+        let mut request = Request::new(Body::new(body));
         *request.method_mut() = Method::POST;
         *request.version_mut() = Version::HTTP_2;
         *request.uri_mut() = Uri::from_static(path);
@@ -149,13 +151,17 @@ impl Opener {
             return Err(self.refused(status));
         }
         self.set_supports_lanes(head.headers.contains_key(LANES));
+        if let Some(negotiated) = self.compressor().negotiate(&head.headers) {
+            compressor.get_or_init(|| negotiated);
+        }
         let keepalive = KeepaliveMonitor::negotiated(&head.headers);
         *self.idle_timeout.lock() = keepalive.timeout();
         Ok(OpenedStream {
             messages: MessageReader::new(
                 body,
                 self.options.max_message_size.max_stream_message_bytes(),
-            ),
+            )
+            .with_decompressor(self.decompressor()),
             keepalive,
             server,
             is_extended: head.headers.contains_key(EXTENSIONS),
@@ -176,8 +182,23 @@ impl Opener {
         self.options.max_message_size
     }
 
+    fn compressor(&self) -> Compressor {
+        let mut compressor = Compressor::default();
+        compressor.enable(None, |encoding| {
+            self.options.send_compressed == Some(encoding)
+        });
+        compressor
+    }
+
+    fn decompressor(&self) -> Decompressor {
+        let mut decompressor = Decompressor::default();
+        decompressor.enable(|encoding| self.options.accept_compressed.contains(&encoding));
+        decompressor
+    }
+
     fn headers(&self, stream: StreamNumber) -> HeaderMap {
         let mut headers = self.options.metadata.clone();
+        self.decompressor().announce(&mut headers);
         headers.insert(TE, HeaderValue::from_static("trailers"));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
         headers.insert(EXTENSIONS, HeaderValue::from_static("1"));

@@ -134,8 +134,10 @@ impl<S> ReplicaServer<S> {
         self
     }
 
-    /// Accepts requests compressed with `encoding`. Call this once per encoding; requests with any other encoding fail
-    /// with `Unimplemented`. Requires the `gzip` or `zstd` feature.
+    /// Accepts requests compressed with `encoding`. Call this once per encoding. Requires the `gzip` or `zstd` feature.
+    ///
+    /// Over plain gRPC, a request with any other encoding fails with `Unimplemented`. A node stream is shared by all
+    /// services of a server, and accepts the encodings of any of them.
     #[cfg(any(feature = "gzip", feature = "zstd"))]
     pub fn accept_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
         self.inner.options.accept_compressed.enable(encoding);
@@ -144,6 +146,8 @@ impl<S> ReplicaServer<S> {
 
     /// Compresses replies with `encoding` for clients that accept it. By default, replies are not compressed. Requires
     /// the `gzip` or `zstd` feature.
+    ///
+    /// On node streams, this applies to replies of at least 1 KiB that get smaller.
     #[cfg(any(feature = "gzip", feature = "zstd"))]
     pub fn send_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
         self.inner.options.send_compressed.enable(encoding);

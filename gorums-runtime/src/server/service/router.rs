@@ -70,6 +70,13 @@ impl Router {
             let (make_handler, timeout) = (Arc::clone(make_handler), replica.options.timeout);
             self.streams.add(method, make_handler, timeout);
         }
+        let (streams, options) = (&mut self.streams, &replica.options);
+        streams
+            .compressor
+            .enable(Some(name), |it| options.send_compressed.is_enabled(it));
+        streams
+            .decompressor
+            .enable(|it| options.accept_compressed.is_enabled(it));
         self.add_name(name);
         self.replicas.push((name, replica));
         self

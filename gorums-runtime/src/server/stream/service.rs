@@ -36,8 +36,9 @@ use crate::server::peer::{
 };
 use crate::util::{debug_fields, parse_decimal};
 use crate::wire::{
-    ACCEPTED, CLIENT, Capacity, EXTENSIONS, FOLLOWS, InterleavedBody, KEEP_ALIVE, LANE_OF,
-    LANE_PATH, LANES, MessageReader, PATH, Queue, QueueBody, ReverseBody, SERVICE, STREAM, legacy,
+    ACCEPTED, CLIENT, Capacity, Compressor, Decompressor, EXTENSIONS, FOLLOWS, InterleavedBody,
+    KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MessageReader, PATH, Queue, QueueBody, ReverseBody,
+    SERVICE, STREAM, legacy,
 };
 
 /// The gRPC service that serves replica methods on node streams.
@@ -46,6 +47,8 @@ pub(crate) struct NodeStreams {
     methods: Arc<Methods>,
     /// State shared with plain gRPC calls.
     pub(crate) shared: ServerShared,
+    pub(crate) compressor: Compressor,
+    pub(crate) decompressor: Decompressor,
     named: NamedClients,
     /// Keeps the metrics source alive; the registry holds only a weak reference.
     #[cfg(feature = "metrics")]
@@ -106,6 +109,7 @@ impl NodeStreams {
             limits, members, ..
         } = &self.shared;
         let identity = members.identify(&head.headers, &mut head.extensions)?;
+        let compressor = self.compressor.clone().negotiate(&head.headers);
         let mut headers = MetadataMap::from_headers(head.headers);
         let requested = StreamHeaders::take(&mut headers)?;
         // `ended` is cancelled when HTTP/2 drops the stream. `gone` can be cancelled earlier, to abort only the
@@ -147,7 +151,8 @@ impl NodeStreams {
         let requests = MessageReader::new(
             body,
             self.shared.max_message_size.max_stream_message_bytes(),
-        );
+        )
+        .with_decompressor(self.decompressor.clone());
         let capacity = Capacity {
             messages: limits.replies,
             bytes: limits.reply_bytes,
@@ -156,6 +161,9 @@ impl NodeStreams {
         let error = Arc::default();
         let replies = QueueBody::new(Arc::clone(&queue), queue.stream());
         let replies = InterleavedBody::new(replies, reverse);
+        if let Some(compressor) = compressor {
+            replies.compressor().get_or_init(|| compressor);
+        }
         let session = Session {
             methods: Arc::clone(&self.methods),
             shared: self.shared.clone(),
@@ -205,6 +213,7 @@ impl NodeStreams {
         headers.insert(FOLLOWS, HeaderValue::from_static("1"));
         headers.insert(LANES, HeaderValue::from_static("1"));
         headers.insert(ACCEPTED, HeaderValue::from_static("1"));
+        self.decompressor.announce(headers);
         if let Some(keep_alive_header) = keep_alive_header {
             headers.insert(KEEP_ALIVE, keep_alive_header);
         }
