@@ -419,6 +419,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
 
     #[cold]
     fn end_undecided(&mut self, cause: Undecided) -> QuorumCallError {
+        self.fan_out.expedite_reconnects();
         let unanswered = self.unanswered();
         if cause.kind == QuorumCallErrorKind::DeadlineExceeded {
             self.errors.extend(self.fan_out.cancel_all(None));

@@ -18,7 +18,7 @@ use std::task::{Context, Poll, ready};
 
 use futures::Stream;
 use prost::Message;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use self::in_flight::InFlight;
 use crate::client::configuration::Configuration;
@@ -34,6 +34,8 @@ pub(crate) struct FanOut<R> {
     requests: InFlight,
     envelope: Envelope,
     pub(crate) scope: CallScope,
+    /// The number of nodes that have failed with `Unavailable`.
+    unavailable: usize,
     reply: PhantomData<fn() -> R>,
 }
 
@@ -51,6 +53,7 @@ impl<R: Message + Default + 'static> FanOut<R> {
             requests: InFlight::new(configuration, &envelope, retry, now),
             scope,
             envelope,
+            unavailable: 0,
             reply: PhantomData,
         }
     }
@@ -116,6 +119,31 @@ impl<R: Send + 'static> FanOut<R> {
         self.requests.detach();
     }
 
+    /// Expedites reconnection once no more than a bare majority is left.
+    ///
+    /// Waiting until the quorum is lost would fail the calls in flight at that moment. They cannot be sent again,
+    /// because later calls may have overtaken them.
+    #[cold]
+    fn record_unavailable(&mut self, index: usize) {
+        self.unavailable += 1;
+        let tolerated = (self.configuration().size() - 1) / 2;
+        if self.unavailable == tolerated {
+            self.expedite_reconnects();
+        } else if self.unavailable > tolerated {
+            self.configuration().node_at(index).channels().expedite();
+        }
+    }
+
+    /// Shortens the back-off of all nodes that cannot be reached.
+    #[cold]
+    pub(crate) fn expedite_reconnects(&self) {
+        if self.unavailable > 0 {
+            for node in self.configuration().nodes() {
+                node.channels().expedite();
+            }
+        }
+    }
+
     /// Passes a node's response through the interceptors, which may modify or reject it.
     #[cold]
     fn intercept(&mut self, node: NodeId, mut outcome: NodeResponse<R>) -> NodeResponse<R> {
@@ -158,7 +186,12 @@ impl<R: Message + Default + 'static> Stream for FanOut<R> {
                 Err(status) => Err(self.requests.fail_node(index, status)),
             },
             Ok(None) => Ok(None),
-            Err(error) => Err(error),
+            Err(error) => {
+                if error.code() == Code::Unavailable {
+                    self.record_unavailable(index);
+                }
+                Err(error)
+            }
         };
         let response = if self.scope.observer.has_watches() {
             self.intercept(node, response)

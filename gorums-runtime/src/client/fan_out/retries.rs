@@ -46,6 +46,8 @@ impl Attempts {
             && !node.info().is_closed()
             && !node.info().drain.has_begun();
         if will_retry {
+            // The retry would otherwise meet the same remembered connection error.
+            node.channels().expedite();
             self.backoff = Deadline::after(Some(delay)).timer();
         }
         will_retry

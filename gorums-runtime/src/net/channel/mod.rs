@@ -164,6 +164,11 @@ impl Channels {
         self.target().endpoint.attempts.retry_now();
     }
 
+    /// Shortens the back-off, because a quorum depends on the node.
+    pub(crate) fn expedite(&self) {
+        self.target().endpoint.attempts.expedite();
+    }
+
     /// Checks that a response is gRPC and comes from the expected node and cluster. Returns the server's id, if known.
     ///
     /// A wrong identity also aborts the connections, since a new one may reach the right node.

@@ -12,6 +12,11 @@ use crate::util::MAX_TIMER;
 /// delay by up to half, so that clients do not all reconnect at once. During the delay, calls to the node fail
 /// immediately with `Unavailable` and the cause of the last failure. Only calls trigger attempts.
 ///
+/// A long delay must not cost a quorum, as it would in a rolling restart. The delay therefore stays at `initial` while
+/// quorum calls depend on the node: either they fail, or at most a bare majority of their nodes is available, so that
+/// one more failure would be too many. The same holds while calls retry the node. It does not hold after TLS
+/// errors, or for streams that the node rejects.
+///
 /// ```
 /// use std::time::Duration;
 /// use gorums_runtime::Backoff;

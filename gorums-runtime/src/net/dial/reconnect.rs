@@ -14,6 +14,7 @@ use super::backoff::{Backoff, BackoffState};
 use super::happy_eyeballs::{Dial, Established};
 use super::options::ConnectionOptions;
 use super::preface::PrefacedIo;
+use crate::net::tls::TlsError;
 use crate::rpc::{NodeAddress, ProvedIdentity};
 use crate::util::{Flag, Mutex, Tasks};
 
@@ -38,12 +39,26 @@ struct Inner {
 #[derive(Debug, Default)]
 struct State {
     backoff: BackoffState<Arc<io::Error>>,
+    /// The time of the last failed attempt, if it may be repeated early. TLS failures are costly and rarely transient.
+    failed_at: Option<Instant>,
+    /// The last time that a quorum depended on the node during the current outage.
+    needed_at: Option<Instant>,
     /// The address and abort signal of each open connection.
     connections: Vec<(SocketAddr, Weak<Flag>)>,
     /// The identity that the node proved on the latest connection.
     proved: ProvedIdentity,
     /// When the latest connection was established.
     connected: Option<Instant>,
+}
+
+impl State {
+    /// Allows the next attempt no later than `delay` after the last failure.
+    fn cap_delay(&mut self, delay: Duration) {
+        if let Some(failed_at) = self.failed_at {
+            self.backoff
+                .shorten(delay.saturating_sub(failed_at.elapsed()));
+        }
+    }
 }
 
 impl Reconnector {
@@ -100,10 +115,25 @@ impl Reconnector {
         self.0.state.lock().backoff.shorten(Duration::ZERO);
     }
 
+    /// Limits the back-off to its initial delay, because a quorum depends on the node.
+    pub(crate) fn expedite(&self) {
+        let mut state = self.0.state.lock();
+        state.needed_at = state.failed_at.map(|_| Instant::now());
+        state.cap_delay(self.0.backoff.initial());
+    }
+
     /// Records a failed attempt.
     fn fail(&self, cause: io::Error) {
         let mut state = self.0.state.lock();
+        state.failed_at = (!TlsError::is_in(&cause)).then(Instant::now);
         state.backoff.fail(Arc::new(cause), self.0.backoff);
+        // The call behind this attempt may have been decided already, and will then not report its need again.
+        if state
+            .needed_at
+            .is_some_and(|at| at.elapsed() < self.0.backoff.max())
+        {
+            state.cap_delay(self.0.backoff.initial());
+        }
     }
 
     /// Aborts all connections. The next attempt prefers another of the node's IP addresses.
@@ -149,6 +179,7 @@ impl Reconnector {
         } = established;
         let mut state = self.0.state.lock();
         state.backoff = BackoffState::default();
+        (state.failed_at, state.needed_at) = (None, None);
         state.connected = Some(Instant::now());
         state
             .connections
