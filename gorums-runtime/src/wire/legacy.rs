@@ -22,7 +22,7 @@ use tonic::body::Body;
 use tonic::{Code, Status};
 
 use super::fields::{field, key, varint};
-use super::headers::{EXTENSIONS, FLUSH_NAME, FOLLOWS, KEEP_ALIVE};
+use super::headers::{ACCEPT_ENCODING, EXTENSIONS, FLUSH_NAME, FOLLOWS, KEEP_ALIVE};
 use super::prefix::{PREFIX_BYTES, decode_prefix, encode_prefix};
 use crate::rpc::{refuse_calls, status};
 
@@ -54,13 +54,13 @@ pub(crate) fn decode_response(mut response: Response<Body>) -> Response<Body> {
     response.map(DecodingBody::wrap)
 }
 
-/// Sets the content type, and removes the headers that enable control messages or reverse calls.
+/// Sets the content type, and removes the headers that enable compression, control messages or reverse calls.
 pub(crate) fn adapt_headers(headers: &mut HeaderMap) {
     headers.insert(
         CONTENT_TYPE,
         HeaderValue::from_static("application/grpc+gorums"),
     );
-    for name in [EXTENSIONS, FOLLOWS, KEEP_ALIVE] {
+    for name in [ACCEPT_ENCODING, EXTENSIONS, FOLLOWS, KEEP_ALIVE] {
         headers.remove(name);
     }
     refuse_calls(headers);
