@@ -19,10 +19,16 @@ pub(crate) struct Http2Io {
     budget: IoBudget,
     input: FrameScanner,
     output: FrameScanner,
-    /// Whether the last write or flush found the socket's buffer full.
-    is_write_blocked: bool,
+    /// Whether the last write, and the last flush, found the socket's buffer full. They differ with TLS, which buffers.
+    is_blocked: [bool; 2],
     watchdog: Option<Watchdog>,
     heartbeat: Heartbeat,
+}
+
+#[derive(Clone, Copy)]
+enum Output {
+    Write,
+    Flush,
 }
 
 impl Http2Io {
@@ -41,7 +47,7 @@ impl Http2Io {
             budget: IoBudget::default(),
             input,
             output,
-            is_write_blocked: false,
+            is_blocked: [false; 2],
             watchdog: keep_alive.map(Watchdog::new),
             heartbeat: Heartbeat::default(),
         }
@@ -69,7 +75,7 @@ impl Http2Io {
     /// Fails if the peer has not responded in time. A blocked write counts as a ping, since no ping can get past it.
     #[inline]
     fn check_alive(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        let is_waiting = self.is_write_blocked || self.output.pings > self.input.ping_acks;
+        let is_waiting = self.is_blocked != [false; 2] || self.output.pings > self.input.ping_acks;
         match &mut self.watchdog {
             Some(watchdog) if is_waiting => watchdog.check(cx),
             _ => Ok(()),
@@ -81,6 +87,7 @@ impl Http2Io {
     fn poll_output<T>(
         &mut self,
         cx: &mut Context<'_>,
+        kind: Output,
         operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
         if self
@@ -90,13 +97,13 @@ impl Http2Io {
             && let Poll::Ready(result) = operation(self.connection.as_mut(), cx)
         {
             // A write to a dead peer succeeds too, but only a live peer drains a full buffer.
-            if std::mem::take(&mut self.is_write_blocked) {
+            if std::mem::take(&mut self.is_blocked[kind as usize]) {
                 self.record_progress();
             }
             return Poll::Ready(result);
         }
         // Without budget, the operation merely yielded.
-        self.is_write_blocked |= has_budget_remaining();
+        self.is_blocked[kind as usize] |= has_budget_remaining();
         self.check_alive(cx)?;
         Poll::Pending
     }
@@ -141,7 +148,9 @@ impl AsyncWrite for Http2Io {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = ready!(self.poll_output(cx, |io, cx| io.poll_write_vectored(cx, slices)))?;
+        let written = ready!(self.poll_output(cx, Output::Write, |io, cx| {
+            io.poll_write_vectored(cx, slices)
+        }))?;
         let mut unscanned = written;
         for slice in slices {
             let len = unscanned.min(slice.len());
@@ -165,10 +174,10 @@ impl AsyncWrite for Http2Io {
         if self.output.can_insert() {
             self.heartbeat.start_if_due();
         }
-        self.poll_output(cx, |io, cx| io.poll_flush(cx))
+        self.poll_output(cx, Output::Flush, |io, cx| io.poll_flush(cx))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_output(cx, |io, cx| io.poll_shutdown(cx))
+        self.poll_output(cx, Output::Flush, |io, cx| io.poll_shutdown(cx))
     }
 }
