@@ -138,15 +138,6 @@ impl RunningServer {
     }
 }
 
-/// Keeps the replies for a slow client in the reply queue, where expired ones can be dropped, instead of in a socket
-/// buffer of several megabytes. This does not limit the bytes in flight.
-#[cfg(target_os = "linux")]
-fn limit_unsent_bytes(socket: &tokio::net::TcpStream) {
-    const MAX_UNSENT_BYTES: u32 = 256 * 1024;
-    // The connection also works without this option.
-    let _ = socket2::SockRef::from(socket).set_tcp_notsent_lowat(MAX_UNSENT_BYTES);
-}
-
 /// Joins a server's `task`, and propagates its panic.
 pub(crate) async fn ended(task: JoinHandle<Result<(), ServerError>>) -> Result<(), ServerError> {
     match task.await {
@@ -171,7 +162,8 @@ impl Server {
                 // Nagle's algorithm would delay small messages by a round trip.
                 let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
                 #[cfg(target_os = "linux")]
-                let incoming = futures::TryStreamExt::inspect_ok(incoming, limit_unsent_bytes);
+                let incoming =
+                    futures::TryStreamExt::inspect_ok(incoming, crate::net::io::limit_unsent_bytes);
                 self.serve_connections(incoming, stop).await
             }
             Incoming::Connections(incoming) => self.serve_connections(incoming, stop).await,

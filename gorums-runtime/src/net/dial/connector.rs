@@ -31,6 +31,8 @@ impl Connector {
                 let stream = TcpStream::connect(address).await?;
                 // Nagle's algorithm would delay small messages by a round trip.
                 stream.set_nodelay(true)?;
+                #[cfg(target_os = "linux")]
+                crate::net::io::limit_unsent_bytes(&stream);
                 Ok(Box::pin(stream) as _)
             }
             .boxed()

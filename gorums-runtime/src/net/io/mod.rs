@@ -25,6 +25,15 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection for T {}
 
 pub(crate) type BoxedConnection = Pin<Box<dyn Connection>>;
 
+/// Keeps the messages for a slow peer in the send queue, where they can be cancelled, instead of in a socket buffer of
+/// several megabytes. This does not limit the bytes in flight.
+#[cfg(target_os = "linux")]
+pub(crate) fn limit_unsent_bytes(socket: &tokio::net::TcpStream) {
+    const MAX_UNSENT_BYTES: u32 = 256 * 1024;
+    // The connection also works without this option.
+    let _ = socket2::SockRef::from(socket).set_tcp_notsent_lowat(MAX_UNSENT_BYTES);
+}
+
 /// A request extension that marks requests from a process to itself.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct InProcess;
