@@ -141,7 +141,7 @@ impl Server {
     /// Sets the HTTP/2 flow control window for requests: the bytes that a client may send on one stream before this
     /// server has read them. [`ManagerBuilder::window_size`](crate::ManagerBuilder::window_size) does the same for replies.
     ///
-    /// To fill a link, a stream needs about 1.5 times the bandwidth-delay product. The default is 16 MiB.
+    /// To fill a link, a stream needs about 1.5 times the bandwidth-delay product. The default is 20 MiB.
     ///
     /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as large, up to 2 GiB, and
     /// bounds the unread data of a connection. Windows reserve no memory, but untrusted clients can fill them.

@@ -32,7 +32,7 @@ pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// * 16,384 such cancelled calls per connection, instead of 20;
 /// * 4096 calls in flight per connection, instead of 200;
 /// * frames of up to 128 KiB, instead of 16 KiB;
-/// * [flow control windows](crate::Server::window_size) of 16 MiB per stream and 384 MiB per connection, instead of
+/// * [flow control windows](crate::Server::window_size) of 20 MiB per stream and 480 MiB per connection, instead of
 ///   1 MiB each;
 /// * a keepalive ping after 10 idle seconds, with a timeout of 5 s, to detect dead clients. Unlike
 ///   [`Server`](crate::Server::keep_alive), tonic does not extend the timeout for a slow transfer.

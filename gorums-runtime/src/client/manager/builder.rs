@@ -433,7 +433,7 @@ impl ManagerBuilder {
     /// same for requests.
     ///
     /// To fill a link, a stream needs about 1.5 times the bandwidth-delay product. The default is
-    /// 16 MiB for a node stream, which all calls share, and 2 MiB for each plain gRPC call.
+    /// 20 MiB for a node stream, which all calls share, and 2 MiB for each plain gRPC call.
     ///
     /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as large,
     /// up to 2 GiB. Windows are limits and reserve no memory.

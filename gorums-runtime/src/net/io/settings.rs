@@ -9,8 +9,9 @@ pub(crate) const MAX_FRAME_BYTES: u32 = 128 * 1024;
 pub(crate) struct Window(u32);
 
 impl Window {
-    /// The default for node streams, where all calls share one HTTP/2 stream. It equals grpc-go's maximum.
-    pub(crate) const NODE_STREAM: Self = Self(16 << 20);
+    /// The default for node streams, where all calls share one HTTP/2 stream. It fills 1 Gbit/s at a round
+    /// trip of 100 ms.
+    pub(crate) const NODE_STREAM: Self = Self(20 << 20);
 
     /// The default for replies over plain gRPC, where each call has its own stream.
     ///
