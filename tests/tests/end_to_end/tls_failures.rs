@@ -274,10 +274,7 @@ async fn expired_future_and_untrusted_server_certificates_are_diagnosed() {
         let authority = Authority::new();
         for (years, expected) in [
             ([2000, 2001], "expired at 2001-01-01T00:00:00Z"),
-            (
-                [3000, 3001],
-                "is not valid before 3000-01-01T00:00:00Z",
-            ),
+            ([3000, 3001], "is not valid before 3000-01-01T00:00:00Z"),
         ] {
             let (certificate, key) = authority.issue_between(years, &["localhost"]);
             let credentials = Credentials::builder().certificate(certificate, key);

@@ -1,0 +1,186 @@
+//! Admission control under overload, and under conditions that only resemble overload.
+
+use futures::future::{join_all, try_join_all};
+use futures::{FutureExt, StreamExt};
+use gorums_runtime::errors::QuorumCallErrorKind;
+use gorums_runtime::{Thrifty, Transport};
+use tests::generated::disk::Job;
+use tests::generated::disk::disk_gorums::DiskConfiguration;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep, sleep_until};
+use tonic::{Code, Status};
+
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND};
+
+const JOB: Job = Job {
+    disk_ms: 5,
+    ..EMPTY
+};
+/// The number of jobs that a replica completes per second.
+const CAPACITY: f64 = 200.0;
+
+type Call = JoinHandle<Result<(), Code>>;
+
+fn spawn<T, E: Into<Status>>(call: impl Future<Output = Result<T, E>> + Send + 'static) -> Call {
+    tokio::spawn(async { call.await.map(drop).map_err(|error| error.into().code()) })
+}
+
+fn ordered(disk: &DiskConfiguration) -> Call {
+    spawn(disk.write(JOB).majority().into_future())
+}
+
+fn concurrent(disk: &DiskConfiguration) -> Call {
+    spawn(disk.read(JOB).majority().into_future())
+}
+
+fn single_node(disk: &DiskConfiguration) -> Call {
+    spawn(disk.node(IDS[0]).expect("a node").get(JOB).send())
+}
+
+/// Starts calls for `seconds`, with Poisson arrivals at `load` times the capacity.
+async fn offer(
+    clients: &[DiskConfiguration],
+    load: f64,
+    seconds: u32,
+    call: impl Fn(&DiskConfiguration) -> Call,
+) -> Vec<Call> {
+    let mut rng = fastrand::Rng::with_seed(seconds.into());
+    let (mut at, mut calls) = (Instant::now(), Vec::new());
+    let end = at + seconds * SECOND;
+    while at < end {
+        sleep_until(at).await;
+        calls.push(call(&clients[rng.usize(..clients.len())]));
+        at += SECOND.mul_f64(-rng.f64().ln() / (load * CAPACITY));
+    }
+    calls
+}
+
+/// Returns the number of successful calls, and the codes of the others.
+async fn results(calls: Vec<Call>) -> (f64, Vec<Code>) {
+    let results = try_join_all(calls).await.expect("no panic");
+    let errors: Vec<_> = results.iter().filter_map(|result| result.err()).collect();
+    ((results.len() - errors.len()) as f64, errors)
+}
+
+async fn assert_survives_peak(
+    transport: Transport,
+    clients: usize,
+    load: f64,
+    call: fn(&DiskConfiguration) -> Call,
+) {
+    let case = format!("{transport:?}, {clients} clients, load {load}");
+    let cluster = Cluster::start(transport, [10; 3]).with_admission_control();
+    let clients = join_all((0..clients).map(|_| cluster.client())).await;
+    let before = offer(&clients, 0.8, 2, call).await;
+    let peak = offer(&clients, load, 10, call).await;
+    offer(&clients, 0.8, 1, call).await;
+    let after = offer(&clients, 0.8, 2, call).await;
+    assert_eq!(results(before).await.1, [], "{case}");
+    let goodput = results(peak).await.0 / 10.0 / CAPACITY;
+    assert_eq!(results(after).await.1, [], "{case}");
+    assert!(goodput >= 0.9, "{case}: {goodput}");
+}
+
+const PEAKS: [(usize, f64); 4] = [(1, 1.2), (1, 2.0), (20, 1.2), (20, 2.0)];
+
+#[tokio::test(start_paused = true)]
+async fn ordered_calls_keep_their_goodput_and_recover_in_a_second() {
+    for (clients, load) in PEAKS {
+        assert_survives_peak(Transport::NodeStream, clients, load, ordered).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn concurrent_calls_keep_their_goodput_and_recover_in_a_second() {
+    for (clients, load) in PEAKS {
+        assert_survives_peak(Transport::NodeStream, clients, load, concurrent).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_calls_over_grpc_keep_their_goodput_and_recover_in_a_second() {
+    assert_survives_peak(Transport::Grpc, 1, 2.0, single_node).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn overload_causes_timeouts_without_admission_control() {
+    let cluster = Cluster::start(Transport::NodeStream, [10; 3]);
+    let calls = offer(&[cluster.client().await], 2.0, 3, concurrent).await;
+    let (successes, errors) = results(calls).await;
+    assert!(successes / 3.0 < 0.5 * CAPACITY, "{successes}");
+    assert!(!errors.contains(&Code::ResourceExhausted));
+}
+
+#[tokio::test(start_paused = true)]
+async fn shed_call_fails_immediately_and_reaches_no_node() {
+    let cluster = Cluster::start(Transport::NodeStream, [10; 3]).with_admission_control();
+    let clients = [cluster.client().await];
+    let disk = &clients[0];
+    let mut calls = offer(&clients, 2.0, 2, concurrent).await;
+    calls.extend((0..100).map(|_| spawn(disk.read(JOB).majority().start())));
+
+    let result = disk.read(JOB).majority().into_future().now_or_never();
+    let error = result.expect("no wait").expect_err("shed");
+    assert_eq!(error.kind(), QuorumCallErrorKind::Overloaded);
+    assert!(!error.may_be_handled());
+    assert_eq!(Status::from(error).code(), Code::ResourceExhausted);
+    let responses = disk.read(JOB).responses();
+    let codes = responses.map(|(_, response)| response.expect_err("shed").code());
+    assert_eq!(
+        codes.collect::<Vec<_>>().await,
+        [Code::ResourceExhausted; 3]
+    );
+    disk.read(JOB).never_shed().all().await.expect("exempt");
+
+    let offered = calls.len() + 1;
+    let (_, mut shed) = results(calls).await;
+    shed.retain(|code| *code == Code::ResourceExhausted);
+    assert_eq!(cluster.take_request_counts(), [offered - shed.len(); 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_hung_or_dead_minority_causes_no_shedding() {
+    for delay in [Some(50 * MS), Some(FOREVER), None] {
+        // The fault moves the quorum to a replica that is further away than the target delay.
+        let cluster = Cluster::start(Transport::NodeStream, [10, 10, 250]).with_admission_control();
+        let clients = [cluster.client().await];
+        let mut calls = offer(&clients, 0.8, 1, ordered).await;
+        match delay {
+            Some(delay) => cluster.replica(0).delay = delay,
+            None => cluster.kill(0),
+        }
+        calls.extend(offer(&clients, 0.8, 4, ordered).await);
+        assert_eq!(results(calls).await.1, [], "{delay:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_that_wait_for_a_hung_minority_cause_no_shedding() {
+    let cluster = Cluster::start(Transport::NodeStream, [10; 3]).with_admission_control();
+    let clients = [cluster.client().await];
+    let thrifty = Thrifty::in_order(&clients[0].configuration().majority(), IDS);
+    cluster.replica(0).delay = FOREVER;
+    let mut calls = offer(&clients, 0.5, 2, |disk| spawn(disk.read(JOB).all().start())).await;
+    let read =
+        |disk: &DiskConfiguration| spawn(disk.read(JOB).with_thrifty(&thrifty).majority().start());
+    calls.extend(offer(&clients, 0.5, 2, read).await);
+    let (_, errors) = results(calls).await;
+    assert!(!errors.is_empty() && !errors.contains(&Code::ResourceExhausted));
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_polls_do_not_cause_shedding_of_other_methods() {
+    let cluster = Cluster::start(Transport::NodeStream, [10; 3]).with_admission_control();
+    let clients = [cluster.client().await];
+    let disk = clients[0].clone();
+    tokio::spawn(async move {
+        loop {
+            let wait_ms = fastrand::u32(..3000);
+            let poll = disk.poll(Job { wait_ms, ..EMPTY }).with_timeout(2 * SECOND);
+            poll.majority().start().detach();
+            sleep(20 * MS).await;
+        }
+    });
+    let calls = offer(&clients, 0.8, 10, concurrent).await;
+    assert_eq!(results(calls).await.1, []);
+}

@@ -1,0 +1,153 @@
+//! Three replicas with one disk each, behind links with a delay.
+
+use std::future::{pending, ready};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use futures::channel::mpsc;
+use gorums_runtime::server::Router;
+use gorums_runtime::testing::Link;
+use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, NodeId, Server, Transport};
+use tests::generated::disk::Job;
+use tests::generated::disk::disk_gorums::{DiskConfiguration, DiskReplica, DiskReplicaServer};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+use tonic::{Code, Status};
+
+pub(crate) const MS: Duration = Duration::from_millis(1);
+pub(crate) const SECOND: Duration = Duration::from_secs(1);
+pub(crate) const TIMEOUT: Duration = Duration::from_millis(500);
+pub(crate) const FOREVER: Duration = Duration::from_secs(86_400);
+pub(crate) const EMPTY: Job = Job {
+    disk_ms: 0,
+    wait_ms: 0,
+};
+pub(crate) const IDS: [NodeId; 3] = [NodeId::new(1), NodeId::new(2), NodeId::new(3)];
+
+/// The faults and the history of one replica.
+#[derive(Default)]
+pub(crate) struct State {
+    /// An extra delay for each request.
+    pub(crate) delay: Duration,
+    /// The codes with which the next requests fail.
+    pub(crate) failures: Vec<Code>,
+    /// The arrival time and remaining timeout of each request.
+    pub(crate) requests: Vec<(Instant, Option<Duration>)>,
+    pub(crate) cancelled: usize,
+}
+
+#[derive(Clone, Default)]
+struct Replica {
+    state: Arc<Mutex<State>>,
+    disk: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Replica {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("not poisoned")
+    }
+
+    async fn run(&self, ctx: &Context, job: Job) -> Result<Job, Status> {
+        self.state()
+            .requests
+            .push((Instant::now(), ctx.remaining()));
+        if let Some(code) = self.state().failures.pop() {
+            return Err(Status::new(code, "injected"));
+        }
+        let delay = self.state().delay + job.wait_ms * MS;
+        if !delay.is_zero() {
+            sleep(delay).await;
+        }
+        if job.disk_ms > 0 {
+            let _disk = self.disk.lock().await;
+            sleep(job.disk_ms * MS).await;
+        }
+        self.state().cancelled += usize::from(ctx.is_cancelled());
+        Ok(job)
+    }
+}
+
+impl DiskReplica for Replica {
+    async fn write(&self, ctx: &Context, job: Job) -> Result<Job, Status> {
+        self.run(ctx, job).await
+    }
+
+    async fn read(&self, ctx: &Context, job: Job) -> Result<Job, Status> {
+        self.run(ctx, job).await
+    }
+
+    async fn poll(&self, ctx: &Context, job: Job) -> Result<Job, Status> {
+        self.run(ctx, job).await
+    }
+
+    async fn get(&self, ctx: &Context, job: Job) -> Result<Job, Status> {
+        self.run(ctx, job).await
+    }
+}
+
+pub(crate) struct Cluster {
+    replicas: [Replica; 3],
+    servers: Vec<JoinHandle<()>>,
+    builder: ManagerBuilder,
+}
+
+impl Cluster {
+    pub(crate) fn start(transport: Transport, round_trips_ms: [u32; 3]) -> Self {
+        fastrand::seed(1);
+        let replicas = <[Replica; 3]>::default();
+        let links = round_trips_ms.map(|ms| Link::new().with_delay(ms * MS / 2));
+        let (mut listeners, mut servers) = (Vec::new(), Vec::new());
+        for replica in &replicas {
+            let (listener, incoming) = mpsc::unbounded();
+            let router = Router::new().add_replica(DiskReplicaServer::new(replica.clone()));
+            listeners.push(listener);
+            servers.push(tokio::spawn(async {
+                let served = Server::new(router).serve_connections(incoming, pending());
+                served.await.expect("a clean shutdown");
+            }));
+        }
+        let builder = Manager::builder()
+            .nodes(IDS.map(|id| (id, format!("127.0.0.1:{id}"))))
+            .transport(transport)
+            .connector(move |address: SocketAddr| {
+                let index = usize::from(address.port()) - 1;
+                let (client, server) = links[index].connect();
+                let accepted = listeners[index].unbounded_send(io::Result::Ok(server));
+                let refused = io::Error::from(io::ErrorKind::ConnectionRefused);
+                ready(accepted.map(|()| client).or(Err(refused)))
+            });
+        Self {
+            replicas,
+            servers,
+            builder,
+        }
+    }
+
+    pub(crate) fn with_admission_control(mut self) -> Self {
+        self.builder = self.builder.admission_control();
+        self
+    }
+
+    /// Connects a new client whose calls have [`TIMEOUT`], and clears the replicas' histories.
+    pub(crate) async fn client(&self) -> DiskConfiguration {
+        let manager = self.builder.clone().connect().await.expect("all are up");
+        let disk = DiskConfiguration::new(manager.configuration());
+        disk.poll(EMPTY).all().await.expect("all are up");
+        self.take_request_counts();
+        disk.with_options(CallOptions::new().with_timeout(TIMEOUT))
+    }
+
+    pub(crate) fn replica(&self, index: usize) -> MutexGuard<'_, State> {
+        self.replicas[index].state()
+    }
+
+    pub(crate) fn kill(&self, index: usize) {
+        self.servers[index].abort();
+    }
+
+    pub(crate) fn take_request_counts(&self) -> [usize; 3] {
+        [0, 1, 2].map(|index| std::mem::take(&mut self.replica(index).requests).len())
+    }
+}

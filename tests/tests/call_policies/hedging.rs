@@ -1,0 +1,116 @@
+//! Node selection and hedging while replicas are slow or hung.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use gorums_runtime::quorum::Quorums;
+use gorums_runtime::{CallOptions, Thrifty, Transport};
+use tests::generated::disk::disk_gorums::DiskConfiguration;
+use tests::on_both;
+use tokio::time::{Instant, sleep, timeout};
+use tonic::Code;
+
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND};
+
+/// Starts a read every 10 ms, expects all to succeed, and returns their sorted latencies.
+async fn read(disk: &DiskConfiguration, thrifty: &Thrifty, calls: u32) -> Vec<Duration> {
+    let calls = (0..calls).map(async |number| {
+        sleep(number * 10 * MS).await;
+        let start = Instant::now();
+        let call = disk.read(EMPTY).with_thrifty(thrifty).majority();
+        call.await.expect("a majority is healthy");
+        start.elapsed()
+    });
+    let mut latencies = join_all(calls).await;
+    latencies.sort_unstable();
+    latencies
+}
+
+#[tokio::test(start_paused = true)]
+async fn hung_replica_is_demoted_and_restored_without_failed_calls() {
+    on_both(async |transport| {
+        let majority = Quorums::majority(IDS);
+        for thrifty in [
+            Thrifty::fastest(&majority),
+            Thrifty::uniform(&majority),
+            Thrifty::in_order(&majority, IDS),
+            Thrifty::distribution(&majority, [(IDS[..2].to_vec(), 1.0)]).expect("a quorum"),
+        ] {
+            let case = format!("{thrifty:?}");
+            let thrifty = thrifty.hedge_at_percentile(0.95, 20 * MS);
+            let cluster = Cluster::start(transport, [2, 4, 10]);
+            let disk = cluster.client().await;
+            read(&disk, &thrifty, 120).await;
+            cluster.take_request_counts();
+
+            cluster.replica(0).delay = FOREVER;
+            let latencies = read(&disk, &thrifty, 300).await;
+            assert!(latencies[270] <= 12 * MS, "{case}: {latencies:?}");
+            assert!(latencies[299] <= 50 * MS, "{case}: {latencies:?}");
+            let probes = cluster.take_request_counts()[0];
+            assert!((3..20).contains(&probes), "{case}: {probes}");
+
+            cluster.replica(0).delay = Duration::ZERO;
+            sleep(2 * SECOND).await;
+            read(&disk, &thrifty, 50).await;
+            assert!(cluster.take_request_counts()[0] > 20, "{case}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn empty_budget_does_not_fail_calls() {
+    let cluster = Cluster::start(Transport::NodeStream, [2, 4, 10]);
+    let disk = cluster.client().await;
+    cluster.replica(0).delay = FOREVER;
+    let thrifty = Thrifty::fastest(&Quorums::majority(IDS)).hedge_after(20 * MS);
+    read(&disk, &thrifty.hedge_budget(0.0, 0), 100).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn burst_without_deadlines_survives_a_hung_replica() {
+    let cluster = Cluster::start(Transport::NodeStream, [2, 4, 10]);
+    let disk = cluster.client().await.with_options(CallOptions::new());
+    cluster.replica(0).delay = FOREVER;
+    let thrifty = Thrifty::fastest(&Quorums::majority(IDS)).hedge_after(20 * MS);
+    let burst = join_all((0..100).map(|_| read(&disk, &thrifty, 1)));
+    timeout(100 * MS, burst).await.expect("all are hedged");
+}
+
+#[tokio::test(start_paused = true)]
+async fn fastest_quorum_ignores_one_slow_call_but_follows_a_lasting_change() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2, 4, 10]);
+        let disk = cluster.client().await;
+        let thrifty = Thrifty::fastest(&Quorums::majority(IDS));
+        read(&disk, &thrifty, 10).await;
+        cluster.replica(0).delay = 400 * MS;
+        disk.write(EMPTY).all().await.expect("slow, but in time");
+        read(&disk, &thrifty, 1).await;
+        for (delay, slowest) in [(Duration::ZERO, 2), (20 * MS, 0)] {
+            cluster.replica(0).delay = delay;
+            cluster.take_request_counts();
+            read(&disk, &thrifty, 100).await;
+            let counts = cluster.take_request_counts();
+            assert!(counts[slowest] < 15, "{counts:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn user_order_selects_nodes_and_replacements() {
+    let cluster = Cluster::start(Transport::NodeStream, [2, 4, 10]);
+    let disk = cluster.client().await;
+    let any = Quorums::one_correct(0, IDS).expect("enough nodes");
+    let thrifty = Thrifty::in_order(&any, [IDS[2], IDS[1]]);
+    for (failing, expected) in [(3, [0, 0, 1]), (2, [0, 1, 1]), (1, [1, 1, 1])] {
+        for index in failing..3 {
+            cluster.replica(index).failures = vec![Code::Internal];
+        }
+        let call = disk.read(EMPTY).with_thrifty(&thrifty).first();
+        call.await.expect("one reply");
+        assert_eq!(cluster.take_request_counts(), expected);
+    }
+}
