@@ -30,7 +30,7 @@ pub(crate) async fn run(world: Arc<World>, mut rng: Rng) {
         let mut rngs: Vec<Rng> = (0..rng.usize(0..20)).map(|_| rng.fork()).collect();
         let calls = rngs
             .iter_mut()
-            .map(|rng| one(&world, &manager, Deadlines::Always, false, rng));
+            .map(|rng| one(&world, &manager, Deadlines::Always, rng));
         let (time, close) = (Duration::from_millis(rng.u64(0..200)), rng.bool());
         let closing = async {
             tokio::time::sleep(time).await;

@@ -48,10 +48,8 @@ const PART: Duration = Duration::from_secs(30);
 /// first by more than 8 tasks, 8 descriptors, and a third and 32 MiB of resident memory, for the client and for all
 /// servers together.
 ///
-/// The program checks all the time that a call decided by three nodes succeeds, by distinct nodes and with the
-/// request's number, as long as no more than two are bad; that a call with a deadline ends no more than a second after
-/// it, apart from the time for which the machine did not run this process; that nothing panics; that no replica exits
-/// by itself; and that every call ends once the faults are lifted.
+/// The program also checks that nothing panics, that no replica exits by itself, and that every call ends once the
+/// faults are lifted.
 #[derive(Debug, Parser)]
 #[command(name = "soak", after_help = EXIT_CODES)]
 struct Arguments {

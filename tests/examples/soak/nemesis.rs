@@ -10,9 +10,6 @@ use fastrand::Rng;
 use crate::replicas::{Role, id};
 use crate::world::World;
 
-/// How long, at least, a node remains suspected after its fault is lifted.
-const AFTERWARDS: Duration = Duration::from_secs(3);
-
 /// How long a node may take to answer after its fault is lifted.
 const RECOVERY: Duration = Duration::from_secs(60);
 
@@ -113,7 +110,6 @@ async fn trouble(world: &World, fault: Fault, index: usize, rng: &mut Rng) -> io
 /// Waits until both managers reach the node.
 async fn recovered(world: &World, fault: Fault, index: usize) {
     let start = Instant::now();
-    tokio::time::sleep(AFTERWARDS).await;
     for manager in 0..world.managers.len() {
         while let Err(error) = world.probe(manager, index).await {
             if start.elapsed() > RECOVERY {

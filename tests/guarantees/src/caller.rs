@@ -1,0 +1,299 @@
+//! Makes calls, and records what their callers see.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt, stream};
+use gorums_runtime::errors::{NodeError, QuorumCallError};
+use gorums_runtime::tonic::metadata::MetadataMap;
+use gorums_runtime::{CallOptions, Configuration, Correction, Multicast, NodeId, Replies, Thrifty};
+use tokio::time::timeout;
+
+use crate::history::{Call, CallEnd};
+use crate::payload;
+use crate::plan::{Kind, Plan};
+use crate::process::Process;
+use crate::proto::sim_gorums::{SimConfiguration, SimQuorumSpec};
+use crate::proto::{Reply, Request};
+use crate::world::World;
+
+/// The metadata key whose value is the id of the call.
+pub(crate) const CALL_KEY: &str = "call";
+
+/// The nodes of a call.
+pub(crate) struct Target {
+    pub(crate) nodes: Configuration,
+    pub(crate) is_reverse: bool,
+}
+
+impl Target {
+    /// Returns the servers and the clients that `process` can call.
+    pub(crate) fn all(world: &Arc<World>, process: &Process) -> Vec<Self> {
+        let servers = process.manager().map(|manager| manager.configuration());
+        [(servers, false), (process.clients(world), true)]
+            .into_iter()
+            .filter_map(|(nodes, is_reverse)| {
+                Some(Self {
+                    nodes: nodes?,
+                    is_reverse,
+                })
+            })
+            .filter(|target| !target.nodes.is_empty())
+            .collect()
+    }
+}
+
+/// Draws a call for `process`, if it has any node to call.
+pub(crate) fn draw(world: &Arc<World>, process: &Process) -> Option<(Target, Plan)> {
+    let (scenario, mut rng) = (&world.scenario, world.rng());
+    let mut target = rng.choice(Target::all(world, process))?;
+    let kind = match *rng.choice(&scenario.kinds)? {
+        // An upload needs a connection of its own.
+        Kind::Upload if target.is_reverse => Kind::Unary,
+        kind => kind,
+    };
+    // A handler must know the node of its request. If its host does not tell, the request has to.
+    let must_name_node = target.is_reverse || scenario.may_misroute();
+    if kind.is_single_node() || (must_name_node && !kind.has_per_node_requests()) {
+        let chosen = rng.choice(target.nodes.node_ids())?;
+        let others = target.nodes.node_ids().filter(|&id| id != chosen);
+        target.nodes = target.nodes.without(others).unwrap();
+    }
+    let plan = Plan::draw(
+        scenario,
+        kind,
+        target.nodes.size(),
+        &mut world.budget(),
+        &mut rng,
+    );
+    Some((target, plan))
+}
+
+/// Records a call, which is sent when the returned future is first polled.
+pub(crate) fn call(
+    world: &Arc<World>,
+    process: &Process,
+    target: Target,
+    plan: Plan,
+    parent: Option<usize>,
+) -> BoxFuture<'static, CallEnd> {
+    let calls = &mut world.history().calls;
+    let caller = Caller {
+        world: Arc::clone(world),
+        id: calls.len(),
+        plan,
+    };
+    calls.push(Call {
+        process: process.id,
+        nodes: target.nodes.node_ids().collect(),
+        is_reverse: target.is_reverse,
+        parent,
+        plan,
+        started: world.now(),
+        end: None,
+        replies: Vec::new(),
+        errors: Vec::new(),
+    });
+    async move {
+        let call = caller.run(target.nodes);
+        let end = match plan.drop_after {
+            Some(delay) => timeout(delay, call).await.unwrap_or(CallEnd::Dropped),
+            None => call.await,
+        };
+        caller.world.history().calls[caller.id].end = Some((caller.world.now(), end));
+        end
+    }
+    .boxed()
+}
+
+/// The caller's side of one call, including its quorum functions.
+#[derive(Clone)]
+struct Caller {
+    world: Arc<World>,
+    id: usize,
+    plan: Plan,
+}
+
+impl Caller {
+    async fn run(&self, nodes: Configuration) -> CallEnd {
+        let plan = self.plan;
+        let first = nodes.node_ids().next().unwrap();
+        let named = if nodes.size() == 1 { first.get() } else { 0 };
+        let request = |index| Request {
+            call: self.id as u32,
+            node: named,
+            payload: payload::request(self.id, index, plan.request_len).to_vec(),
+        };
+        let per_node = |request: &Request, node: NodeId| {
+            Some(Request {
+                node: node.get(),
+                ..request.clone()
+            })
+        };
+        let options = self.options(&nodes);
+        let all = SimConfiguration::new(nodes)
+            .with_spec(self.clone())
+            .with_options(options);
+        let one = all.node(first).unwrap();
+        match plan.kind {
+            Kind::Unary => self.node_result(first, one.unary(request(0)).await),
+            Kind::Concurrent => self.node_result(first, one.concurrent(request(0)).start().await),
+            Kind::Upload => {
+                let requests: Vec<_> = (0..plan.requests).map(request).collect();
+                self.node_result(first, one.upload(stream::iter(requests)).await)
+            }
+            Kind::Aggregate => {
+                self.aggregated(all.aggregate(request(0)).threshold(plan.quorum).await)
+            }
+            Kind::AggregateAsync => self.aggregated(
+                all.aggregate_async(request(0), per_node)
+                    .threshold(plan.quorum)
+                    .await,
+            ),
+            Kind::ReplyStream => {
+                let mut responses = all.reply_stream(request(0)).responses();
+                while let Some((node, result)) = responses.next().await {
+                    self.node_result(node, result);
+                }
+                CallEnd::Completed
+            }
+            Kind::Quorum => self.quorum_result(all.quorum(request(0), per_node).await),
+            Kind::QuorumFuture => self.quorum_result(all.quorum_future(request(0)).await),
+            Kind::Correctable => self.quorum_result(all.correctable(request(0)).done().await),
+            Kind::CorrectableStream => {
+                self.quorum_result(all.correctable_stream(request(0)).done().await)
+            }
+            Kind::Unicast => {
+                let unicast = one.unicast(request(0));
+                if plan.detach {
+                    unicast.detach();
+                } else if let Err(error) = unicast.await {
+                    self.record_errors(&[error]);
+                }
+                CallEnd::Completed
+            }
+            Kind::Multicast => self.multicast(all.multicast(request(0))).await,
+            Kind::MulticastStream => self.multicast(all.multicast_stream(request(0))).await,
+        }
+    }
+
+    fn options(&self, nodes: &Configuration) -> CallOptions {
+        let mut options = CallOptions::new();
+        if self.plan.has_metadata {
+            let mut metadata = MetadataMap::new();
+            metadata.insert(CALL_KEY, self.id.into());
+            options = options.with_metadata(metadata);
+        }
+        if let Some(group) = self.plan.group {
+            options = options.group(group);
+        }
+        if let Some(timeout) = self.plan.timeout {
+            options = options.with_timeout(timeout);
+        }
+        if let Some(delay) = self.plan.hedge_after {
+            options = options.with_thrifty(&Thrifty::uniform(&nodes.majority()).hedge_after(delay));
+        }
+        if self.plan.cancel_rest {
+            options = options.cancel_rest();
+        }
+        options
+    }
+
+    async fn multicast(&self, multicast: Multicast) -> CallEnd {
+        if self.plan.detach {
+            multicast.detach();
+        } else if let Err(error) = multicast.await {
+            self.record_errors(error.errors());
+        }
+        CallEnd::Completed
+    }
+
+    fn node_result(&self, node: NodeId, result: Result<Reply, NodeError>) -> CallEnd {
+        match result {
+            Ok(reply) => {
+                self.record_reply(node, &reply);
+                CallEnd::Completed
+            }
+            Err(error) => {
+                let may_be_handled = error.may_be_handled();
+                self.record_errors(&[error]);
+                CallEnd::Failed { may_be_handled }
+            }
+        }
+    }
+
+    fn aggregated(&self, result: Result<Replies<Reply>, QuorumCallError>) -> CallEnd {
+        for (node, reply) in result.iter().flat_map(Replies::iter) {
+            self.record_reply(node, reply);
+        }
+        self.quorum_result(result)
+    }
+
+    fn quorum_result<T>(&self, result: Result<T, QuorumCallError>) -> CallEnd {
+        let Err(error) = result else {
+            return CallEnd::Completed;
+        };
+        self.record_errors(error.errors());
+        CallEnd::Failed {
+            may_be_handled: error.may_be_handled(),
+        }
+    }
+
+    fn record_errors(&self, errors: &[NodeError]) {
+        self.world.history().calls[self.id]
+            .errors
+            .extend_from_slice(errors);
+    }
+
+    /// Records `reply`, if it is the next one that the call's handler on `node` sent.
+    fn record_reply(&self, node: NodeId, reply: &Reply) {
+        let (id, run) = (self.id, reply.run as usize);
+        let mut history = self.world.history();
+        let index = history.calls[id].replies_from(node);
+        let is_intact = history
+            .runs
+            .get(run)
+            .is_some_and(|run| (run.call, run.node) == (id, node))
+            && reply.index as usize == index
+            && reply.payload == payload::reply(run, index, self.plan.reply_len);
+        if is_intact {
+            history.calls[id].replies.push((node, run));
+        } else {
+            history.violations.push(format!(
+                "integrity: call {id} got a wrong reply from node {node}"
+            ));
+        }
+    }
+
+    /// Records the latest reply. Returns a value once a quorum has sent all of its replies.
+    fn decide(&self, replies: &Replies<Reply>) -> Option<Reply> {
+        let (node, reply) = replies.latest()?;
+        self.record_reply(node, reply);
+        let last_replies = replies
+            .messages()
+            .filter(|reply| reply.index as usize + 1 == self.plan.replies);
+        (last_replies.count() >= self.plan.quorum).then(Reply::default)
+    }
+}
+
+impl SimQuorumSpec for Caller {
+    fn quorum_qf(&self, replies: &mut Replies<Reply>) -> Option<Reply> {
+        self.decide(replies)
+    }
+
+    fn quorum_future_qf(&self, replies: &mut Replies<Reply>) -> Option<Reply> {
+        self.decide(replies)
+    }
+
+    fn correctable_qf(&self, replies: &mut Replies<Reply>) -> Option<Correction<Reply>> {
+        let level = replies.len() as i32;
+        Some(match self.decide(replies) {
+            Some(value) => Correction::last(value, level),
+            None => Correction::preliminary(Reply::default(), level),
+        })
+    }
+
+    fn correctable_stream_qf(&self, replies: &mut Replies<Reply>) -> Option<Correction<Reply>> {
+        self.correctable_qf(replies)
+    }
+}

@@ -1,0 +1,289 @@
+//! Checks a history against the guarantees. Payloads are compared on arrival, so that the history need not keep them.
+
+mod causes;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use gorums_runtime::NodeId;
+
+use crate::history::{Call, CallEnd, Cause, History, Report, Run, RunEnd};
+use crate::network::Host;
+use crate::plan::Kind;
+use crate::scenario::{Feature, Mode, Scenario};
+
+/// The error of a few timers that each round up to a millisecond.
+const TIMER_SLACK: Duration = Duration::from_millis(5);
+
+pub(crate) fn violations(scenario: &Scenario, history: &History) -> Vec<String> {
+    let checker = Checker {
+        scenario,
+        history,
+        runs: history
+            .runs
+            .iter()
+            .map(|run| ((run.call, run.node), run))
+            .collect(),
+        violations: RefCell::new(history.violations.clone()),
+    };
+    checker.at_most_once();
+    checker.in_order();
+    for (id, call) in history.calls.iter().enumerate() {
+        checker.replies_are_complete(id, call);
+        checker.servers_count_once(id, call);
+        checker.unhandled_is_true(id, call);
+        checker.failures_have_causes(id, call);
+        checker.stragglers_arrive(id, call);
+    }
+    checker.no_silent_loss();
+    checker.shutdown_waits_for_handlers();
+    if scenario.mode == Mode::Simulated {
+        checker.time_limits_hold();
+    }
+    checker.violations.into_inner()
+}
+
+struct Checker<'a> {
+    scenario: &'a Scenario,
+    history: &'a History,
+    /// By call and node.
+    runs: BTreeMap<(usize, NodeId), &'a Run>,
+    violations: RefCell<Vec<String>>,
+}
+
+impl Checker<'_> {
+    fn fail(&self, violation: String) {
+        self.violations.borrow_mut().push(violation);
+    }
+
+    fn run(&self, call: usize, node: NodeId) -> Option<&Run> {
+        self.runs.get(&(call, node)).copied()
+    }
+
+    /// Guarantee 1: a call succeeds only with a quorum, and a reply stream is not cut short without an error.
+    fn replies_are_complete(&self, id: usize, call: &Call) {
+        let has_replied = |&node: &NodeId| call.replies_from(node) == call.plan.replies;
+        let is_complete = if call.plan.kind == Kind::ReplyStream {
+            call.nodes
+                .iter()
+                .all(|node| has_replied(node) || call.failed_on(*node))
+        } else {
+            call.nodes.iter().copied().filter(has_replied).count() >= call.plan.quorum
+        };
+        if call.is_completed() && !is_complete {
+            self.fail(format!(
+                "integrity: call {id} completed with replies missing"
+            ));
+        }
+    }
+
+    /// Guarantee 2.
+    fn at_most_once(&self) {
+        for run @ Run { call, node, .. } in &self.history.runs {
+            if !std::ptr::eq(run, self.runs[&(*call, *node)]) {
+                self.fail(format!(
+                    "at most once: node {node} handled call {call} twice"
+                ));
+            }
+        }
+    }
+
+    /// Guarantee 2, for the calls that one task sends at once on a node stream.
+    fn in_order(&self) {
+        if self.scenario.has(Feature::PlainGrpc) {
+            return;
+        }
+        let mut latest = BTreeMap::new();
+        for &Run {
+            call: id,
+            node,
+            process,
+            ..
+        } in &self.history.runs
+        {
+            let call = &self.history.calls[id];
+            let is_ordered = call.parent.is_none()
+                && call.plan.hedge_after.is_none()
+                && !matches!(call.plan.kind, Kind::Upload | Kind::Concurrent);
+            if is_ordered
+                && let Some(previous) = latest.insert((call.process, node, process), id)
+                && previous > id
+                // A node that is removed and added again is a new node.
+                && !self.causes(call, node, self.history.calls[previous].started).any(|cause| cause == Cause::NodeRemoval)
+            {
+                self.fail(format!(
+                    "in order: node {node} handled call {id} after call {previous}"
+                ));
+            }
+        }
+    }
+
+    /// Guarantee 3.
+    fn servers_count_once(&self, id: usize, call: &Call) {
+        let mut nodes = BTreeMap::new();
+        for &(node, run) in &call.replies {
+            let process = self.history.runs[run].process;
+            let first = *nodes.entry(process).or_insert(node);
+            if first != node && !call.is_reverse {
+                self.fail(format!(
+                    "counts once: call {id} counted process {process} as nodes {first} and {node}"
+                ));
+            }
+        }
+    }
+
+    /// Guarantee 4.
+    fn unhandled_is_true(&self, id: usize, call: &Call) {
+        for error in &call.errors {
+            if !error.may_be_handled() && self.run(id, error.node_id()).is_some() {
+                self.fail(format!(
+                    "may_be_handled: call {id} was handled despite {error}"
+                ));
+            }
+        }
+        if let Some((
+            _,
+            CallEnd::Failed {
+                may_be_handled: false,
+            },
+        )) = call.end
+            && call.nodes.iter().any(|&node| self.run(id, node).is_some())
+        {
+            self.fail(format!("may_be_handled: call {id} was handled"));
+        }
+    }
+
+    /// Guarantee 5. A message whose handler panicked counts as lost.
+    fn no_silent_loss(&self) {
+        let mut lost = BTreeMap::<_, Vec<usize>>::new();
+        for (id, call) in self.history.calls.iter().enumerate() {
+            if !call.plan.kind.is_one_way() || !call.is_completed() {
+                continue;
+            }
+            for &node in &call.nodes {
+                let is_lost = self.run(id, node).is_none_or(|run| {
+                    run.has(RunEnd::Panicked) && self.can_report_panic(call, run)
+                });
+                if is_lost && !call.failed_on(node) {
+                    lost.entry((call.process, node)).or_default().push(id);
+                }
+            }
+        }
+        for ((process, node), calls) in lost {
+            let reported = self.reported_losses(process, node);
+            if calls.len() > reported && self.can_report_losses(process) {
+                self.fail(format!("no silent loss: process {process} reported {reported} losses on node {node}, but lost calls {calls:?}"));
+            }
+        }
+    }
+
+    /// Counts the one-way messages that the reports of `process` can account for.
+    fn reported_losses(&self, process: usize, node: NodeId) -> usize {
+        let reports = self
+            .history
+            .reports
+            .iter()
+            .filter(|report| report.process == process && report.error.node_id() == node);
+        let mut reports: Vec<_> = reports.collect();
+        // An error that a caller got is about that caller's request.
+        let calls = self
+            .history
+            .calls
+            .iter()
+            .filter(|call| call.process == process);
+        // Calls that fail because the manager closes are not reported.
+        let exit = self.history.processes[process].exit;
+        for call in calls.filter(|call| exit.is_none_or(|exit| call.ended() < exit.ended)) {
+            for error in call.errors.iter().filter(|error| error.node_id() == node) {
+                let is_copy = |report: &&Report| {
+                    (call.started..=call.ended()).contains(&report.time)
+                        && report.error.status().message() == error.status().message()
+                };
+                if let Some(index) = reports.iter().position(is_copy) {
+                    reports.remove(index);
+                }
+            }
+        }
+        reports.into_iter().map(lost_messages).sum::<usize>()
+            + exit.map_or(0, |exit| exit.one_way_left)
+    }
+
+    /// Guarantee 6.
+    fn shutdown_waits_for_handlers(&self) {
+        for (id, run) in self.history.runs.iter().enumerate() {
+            let process = &self.history.processes[run.process];
+            if let (Host::Server(_), Some(exit)) = (process.host, process.exit)
+                && self.is_orderly(exit)
+                && run.ended() > exit.ended
+            {
+                self.fail(format!(
+                    "graceful: process {} shut down before run {id} of call {} ended",
+                    run.process, run.call
+                ));
+            }
+        }
+    }
+
+    /// Guarantees 6 and 7: a call fails only for a reason, and connection ageing is not one.
+    fn failures_have_causes(&self, id: usize, call: &Call) {
+        for error in &call.errors {
+            if !self.explains_error(id, call, error) {
+                self.fail(format!("no cause: call {id} failed on {error}"));
+            }
+        }
+        if matches!(call.end, Some((_, CallEnd::Failed { .. })))
+            && call.errors.is_empty()
+            && !self.explains_early_end(call)
+        {
+            self.fail(format!(
+                "no cause: call {id} failed, but none of its nodes did"
+            ));
+        }
+    }
+
+    /// Guarantee 6: a completed call reaches its remaining nodes, even if the caller then shuts down.
+    fn stragglers_arrive(&self, id: usize, call: &Call) {
+        for &node in &call.nodes {
+            if call.is_completed()
+                && !call.failed_on(node)
+                && self.run(id, node).is_none()
+                && !self.explains_missing_request(call, node)
+            {
+                self.fail(format!("graceful: call {id} never reached node {node}"));
+            }
+        }
+    }
+
+    /// Guarantee 7. The phases of the run check the rest of it.
+    fn time_limits_hold(&self) {
+        for (id, call) in self.history.calls.iter().enumerate() {
+            if call
+                .plan
+                .timeout
+                .is_some_and(|timeout| call.ended() > call.started + timeout + TIMER_SLACK)
+            {
+                self.fail(format!("everything ends: call {id} outlasted its deadline"));
+            }
+        }
+        for (id, process) in self.history.processes.iter().enumerate() {
+            if process
+                .exit
+                .is_some_and(|exit| exit.ended > exit.started + self.scenario.grace() + TIMER_SLACK)
+            {
+                self.fail(format!(
+                    "everything ends: process {id} outlasted its grace period"
+                ));
+            }
+        }
+    }
+}
+
+/// Returns how many one-way messages a reported error stands for.
+fn lost_messages(Report { error, .. }: &Report) -> usize {
+    let count = || {
+        let (_, rest) = error.status().message().split_once("up to ")?;
+        rest.split_once(" one-way")?.0.parse().ok()
+    };
+    count().unwrap_or(1)
+}

@@ -1,0 +1,136 @@
+//! Faults. Each one repairs itself, and records the period in which it may fail calls.
+
+use std::sync::Arc;
+
+use tokio::time::sleep;
+
+use crate::history::{Cause, Disruption};
+use crate::network::Host;
+use crate::process::Process;
+use crate::scenario::Feature;
+use crate::world::World;
+
+const FAULTS: &[Feature] = &[
+    Feature::GracefulRestarts,
+    Feature::Crashes,
+    Feature::LinkResets,
+    Feature::LinkPauses,
+    Feature::MovedAddresses,
+    Feature::StaleDns,
+    Feature::MembershipChanges,
+];
+
+/// Injects one of the scenario's faults, and returns when it is repaired.
+pub(crate) async fn inject(world: Arc<World>) {
+    let (world, mut rng) = (&world, world.rng());
+    let enabled: Vec<_> = FAULTS.iter().filter(|&&fault| world.has(fault)).collect();
+    let Some(fault) = rng.choice(enabled) else {
+        return;
+    };
+    let node = rng.u32(1..=world.scenario.servers);
+    let server = Host::Server(node);
+    let mut others = world.network().hosts.clone();
+    others.retain(|&host| host != server);
+    let other = rng.choice(others).unwrap();
+    let (host, peer) = if rng.bool() {
+        (server, other)
+    } else {
+        (other, server)
+    };
+    let link = world.network().link(host, peer);
+
+    // The calls that start with the fault may be at any stage when it strikes.
+    if rng.bool() {
+        sleep(world.duration(200)).await;
+    }
+    let started = world.now();
+    let record = |cause, host, peer| {
+        let ended = world.now();
+        world.history().disruptions.push(Disruption {
+            cause,
+            host,
+            peer,
+            started,
+            ended,
+        });
+    };
+    match fault {
+        Feature::GracefulRestarts => {
+            if restart(world, &[host], true, || {}).await {
+                record(Cause::GracefulRestart, host, None);
+            }
+        }
+        Feature::Crashes => {
+            if restart(world, &[host], false, || {}).await {
+                record(Cause::Crash, host, None);
+            }
+        }
+        Feature::LinkResets => {
+            link.reset();
+            record(Cause::LinkReset, host, Some(peer));
+        }
+        Feature::LinkPauses => {
+            let directions = &[link.reversed(), link][..rng.usize(1..=2)];
+            directions.iter().for_each(|link| link.set_paused(true));
+            sleep(world.duration(60_000)).await;
+            directions.iter().for_each(|link| link.set_paused(false));
+            record(Cause::LinkPause, host, Some(peer));
+        }
+        Feature::MovedAddresses => {
+            let relocate = || world.network().assign_address(server);
+            if restart(world, &[server], rng.bool(), relocate).await {
+                for process in world.running() {
+                    process.ensure_node(world, node);
+                }
+                record(Cause::AddressChange, server, None);
+            }
+        }
+        Feature::StaleDns => {
+            let swap = || world.network().swap_addresses(server, other);
+            if matches!(other, Host::Server(_))
+                && restart(world, &[server, other], rng.bool(), swap).await
+            {
+                for host in [server, other] {
+                    sleep(world.duration(4000)).await;
+                    world.network().update_dns(host);
+                    record(Cause::StaleDns, host, None);
+                }
+            }
+        }
+        Feature::MembershipChanges => {
+            if let Some(process) = world.process(other) {
+                process.remove_node(node);
+                sleep(world.duration(1000)).await;
+                process.ensure_node(world, node);
+                record(Cause::NodeRemoval, other, Some(server));
+            }
+        }
+        _ => unreachable!("{fault:?} is not a fault"),
+    }
+}
+
+/// Restarts `hosts`. Returns false, and does nothing, if one of them is already restarting.
+async fn restart(
+    world: &Arc<World>,
+    hosts: &[Host],
+    is_graceful: bool,
+    while_down: impl FnOnce(),
+) -> bool {
+    {
+        let mut restarting = world.restarting();
+        if hosts.iter().any(|host| restarting.contains(host)) {
+            return false;
+        }
+        restarting.extend(hosts);
+    }
+    for &host in hosts {
+        world.process(host).unwrap().exit(world, is_graceful).await;
+    }
+    while_down();
+    for &host in hosts {
+        sleep(world.duration(1000)).await;
+        Process::start(world, host).await;
+        world.restarting().remove(&host);
+    }
+    true
+}

@@ -1,0 +1,191 @@
+//! Names, addresses and links. The addresses exist only here: on real sockets, each connection is a loopback pair.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::pin::Pin;
+use std::time::Duration;
+
+use fastrand::Rng;
+use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
+use gorums_runtime::testing::{Link, Socket};
+use gorums_runtime::{Connection, NodeId};
+use tokio::net::TcpStream;
+
+use crate::scenario::{Feature, Mode, Scenario, log_uniform};
+
+/// The longest time that a message takes on a working link, queueing included.
+pub(crate) const MAX_TRANSIT: Duration = Duration::from_secs(3);
+
+/// The second node of server 1; see [`Feature::Aliases`].
+pub(crate) const ALIAS: NodeId = NodeId::new(9);
+pub(crate) const ALIAS_NAME: &str = "alias.sim.test:4000";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Host {
+    Server(u32),
+    Client(u32),
+}
+
+pub(crate) enum Listener {
+    Simulated(UnboundedReceiver<io::Result<Socket>>),
+    Real(UnboundedReceiver<io::Result<TcpStream>>),
+}
+
+enum AcceptQueue {
+    Simulated(UnboundedSender<io::Result<Socket>>),
+    Real(UnboundedSender<io::Result<TcpStream>>),
+}
+
+#[derive(Default)]
+pub(crate) struct Network {
+    pub(crate) hosts: Vec<Host>,
+    links: BTreeMap<(Host, Host), Link>,
+    names: BTreeMap<Host, String>,
+    addresses: BTreeMap<Host, SocketAddr>,
+    assigned_addresses: u8,
+    dns: BTreeMap<String, SocketAddr>,
+    listeners: BTreeMap<SocketAddr, (Host, AcceptQueue)>,
+    last_port: u16,
+}
+
+impl Network {
+    pub(crate) fn new(scenario: &Scenario, rng: &mut Rng) -> Self {
+        let servers = (1..=scenario.servers).map(Host::Server);
+        let hosts: Vec<_> = servers
+            .chain((1..=scenario.clients).map(Host::Client))
+            .collect();
+        let mut network = Self::default();
+        for (index, &host) in hosts.iter().enumerate() {
+            network.assign_address(host);
+            for &peer in &hosts[..=index] {
+                let link = draw_link(scenario, rng);
+                network.links.insert((peer, host), link.reversed());
+                network.links.insert((host, peer), link);
+            }
+        }
+        Self { hosts, ..network }
+    }
+
+    pub(crate) fn link(&self, from: Host, to: Host) -> Link {
+        self.links[&(from, to)].clone()
+    }
+
+    /// Resets the connections of `host`, and refuses new ones.
+    pub(crate) fn disconnect(&mut self, host: Host) {
+        self.listeners.remove(&self.addresses[&host]);
+        for &peer in &self.hosts {
+            self.link(host, peer).reset();
+        }
+    }
+
+    pub(crate) fn name(&self, server: u32) -> String {
+        self.names[&Host::Server(server)].clone()
+    }
+
+    /// Gives `host` a new name and IP address.
+    pub(crate) fn assign_address(&mut self, host: Host) {
+        self.assigned_addresses += 1;
+        let number = self.assigned_addresses;
+        self.names
+            .insert(host, format!("host-{number}.sim.test:4000"));
+        self.addresses
+            .insert(host, ([192, 0, 2, number], 4000).into());
+        self.update_dns(host);
+    }
+
+    /// Swaps two IP addresses, and leaves DNS as it is.
+    pub(crate) fn swap_addresses(&mut self, a: Host, b: Host) {
+        let swapped = [(a, self.addresses[&b]), (b, self.addresses[&a])];
+        self.addresses.extend(swapped);
+    }
+
+    pub(crate) fn update_dns(&mut self, host: Host) {
+        let address = self.addresses[&host];
+        self.dns.insert(self.names[&host].clone(), address);
+        if host == Host::Server(1) {
+            self.dns.insert(ALIAS_NAME.to_owned(), address);
+        }
+    }
+
+    pub(crate) fn resolve(&self, name: &str) -> SocketAddr {
+        self.dns[name]
+    }
+
+    pub(crate) fn listen(&mut self, host: Host, mode: Mode) -> Listener {
+        let (queue, listener) = match mode {
+            Mode::Simulated => {
+                let (sender, receiver) = unbounded();
+                (
+                    AcceptQueue::Simulated(sender),
+                    Listener::Simulated(receiver),
+                )
+            }
+            Mode::Real => {
+                let (sender, receiver) = unbounded();
+                (AcceptQueue::Real(sender), Listener::Real(receiver))
+            }
+        };
+        self.listeners.insert(self.addresses[&host], (host, queue));
+        listener
+    }
+
+    pub(crate) fn connect(
+        &mut self,
+        from: Host,
+        to: SocketAddr,
+    ) -> io::Result<Pin<Box<dyn Connection>>> {
+        let refused = io::ErrorKind::ConnectionRefused;
+        match self.listeners.get(&to).ok_or(refused)? {
+            (host, AcceptQueue::Simulated(queue)) => {
+                self.last_port = self.last_port.wrapping_add(1);
+                let source = SocketAddr::new(self.addresses[&from].ip(), self.last_port);
+                let (client, server) = self.link(from, *host).connect();
+                queue
+                    .unbounded_send(Ok(server.with_peer_address(source)))
+                    .or(Err(refused))?;
+                Ok(Box::pin(client))
+            }
+            (_, AcceptQueue::Real(queue)) => {
+                let (client, server) = loopback_pair()?;
+                queue.unbounded_send(Ok(server)).or(Err(refused))?;
+                Ok(Box::pin(client))
+            }
+        }
+    }
+}
+
+fn draw_link(scenario: &Scenario, rng: &mut Rng) -> Link {
+    let mut link = Link::new();
+    if scenario.has(Feature::DelayedLinks) {
+        link = link.with_delay(Duration::from_millis(log_uniform(50, rng) as u64));
+    }
+    if scenario.has(Feature::NarrowLinks) {
+        // The slowest link carries a run's whole payload budget in about two seconds.
+        let min_megabits = if scenario.has(Feature::LargePayloads) {
+            100
+        } else {
+            16
+        };
+        link = link.with_rate((min_megabits * 1_000_000) << rng.u32(..4));
+    }
+    if scenario.has(Feature::VariedBuffers) {
+        link = link.with_buffer(1 << rng.u32(10..=22));
+    }
+    if scenario.has(Feature::SplitWrites) {
+        link = link.with_random_splits(rng.u64(..));
+    }
+    link
+}
+
+fn loopback_pair() -> io::Result<(TcpStream, TcpStream)> {
+    let register = |stream: std::net::TcpStream| {
+        stream.set_nodelay(true)?;
+        stream.set_nonblocking(true)?;
+        TcpStream::from_std(stream)
+    };
+    let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let client = std::net::TcpStream::connect(listener.local_addr()?)?;
+    let (server, _) = listener.accept()?;
+    Ok((register(client)?, register(server)?))
+}

@@ -1,0 +1,186 @@
+//! The random choices for one call.
+
+use std::time::Duration;
+
+use fastrand::Rng;
+
+use crate::payload::Budget;
+use crate::scenario::{Feature, Scenario};
+
+pub(crate) const GROUPS: [u64; 2] = [1, 2];
+
+/// A method of the service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Unary,
+    Concurrent,
+    Upload,
+    Aggregate,
+    AggregateAsync,
+    ReplyStream,
+    Quorum,
+    QuorumFuture,
+    Correctable,
+    CorrectableStream,
+    Unicast,
+    Multicast,
+    MulticastStream,
+}
+
+impl Kind {
+    pub(crate) const ALL: &[Self] = &[
+        Self::Unary,
+        Self::Concurrent,
+        Self::Upload,
+        Self::Aggregate,
+        Self::AggregateAsync,
+        Self::ReplyStream,
+        Self::Quorum,
+        Self::QuorumFuture,
+        Self::Correctable,
+        Self::CorrectableStream,
+        Self::Unicast,
+        Self::Multicast,
+        Self::MulticastStream,
+    ];
+
+    pub(crate) fn is_one_way(self) -> bool {
+        matches!(
+            self,
+            Self::Unicast | Self::Multicast | Self::MulticastStream
+        )
+    }
+
+    pub(crate) fn is_single_node(self) -> bool {
+        matches!(
+            self,
+            Self::Unary | Self::Concurrent | Self::Upload | Self::Unicast
+        )
+    }
+
+    pub(crate) fn has_per_node_requests(self) -> bool {
+        matches!(self, Self::AggregateAsync | Self::Quorum)
+    }
+
+    pub(crate) fn streams_replies(self) -> bool {
+        matches!(self, Self::ReplyStream | Self::CorrectableStream)
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Plan {
+    pub(crate) kind: Kind,
+    pub(crate) group: Option<u64>,
+    /// The number of nodes whose replies decide the call.
+    pub(crate) quorum: usize,
+    pub(crate) requests: usize,
+    pub(crate) request_len: usize,
+    pub(crate) replies: usize,
+    pub(crate) reply_len: usize,
+    pub(crate) timeout: Option<Duration>,
+    pub(crate) drop_after: Option<Duration>,
+    pub(crate) hedge_after: Option<Duration>,
+    pub(crate) cancel_rest: bool,
+    pub(crate) detach: bool,
+    pub(crate) has_metadata: bool,
+    pub(crate) handlers: Handlers,
+}
+
+/// The behaviour of a call's handlers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Handlers {
+    /// They reply at once.
+    Prompt,
+    /// Each may be slow, make a nested call, fail or panic.
+    Random,
+    /// They run until the call is cancelled.
+    UntilCancelled,
+}
+
+impl Plan {
+    /// Returns a small call that waits for all of its `nodes`.
+    pub(crate) fn probe(scenario: &Scenario, nodes: usize) -> Self {
+        Self {
+            kind: Kind::Quorum,
+            group: scenario.has(Feature::Groups).then_some(GROUPS[0]),
+            quorum: nodes,
+            requests: 1,
+            request_len: 8,
+            replies: 1,
+            reply_len: 8,
+            timeout: None,
+            drop_after: None,
+            hedge_after: None,
+            cancel_rest: false,
+            detach: false,
+            has_metadata: false,
+            handlers: Handlers::Prompt,
+        }
+    }
+
+    pub(crate) fn draw(
+        scenario: &Scenario,
+        kind: Kind,
+        nodes: usize,
+        budget: &mut Budget,
+        rng: &mut Rng,
+    ) -> Self {
+        let mut duration = |feature, max_millis| {
+            scenario
+                .sometimes(feature, 3, rng)
+                .then(|| scenario.duration(max_millis, rng))
+        };
+        let timeout = duration(Feature::Deadlines, 2000);
+        let drop_after = duration(Feature::DroppedCalls, 2000);
+        let hedge_after = duration(Feature::Hedging, 100).filter(|_| kind == Kind::Aggregate);
+        // A cancellation cannot pass a full backlog, so only a deadline is sure to end a handler there.
+        let is_cancelled =
+            timeout.is_some() || (drop_after.is_some() && !scenario.has(Feature::SmallLimits));
+        let requests = if kind == Kind::Upload {
+            rng.usize(1..6)
+        } else {
+            1
+        };
+        let replies = if kind.streams_replies() {
+            rng.usize(1..6)
+        } else {
+            usize::from(!kind.is_one_way())
+        };
+        let mut plan = Self {
+            kind,
+            group: rng.choice(GROUPS).filter(|_| scenario.has(Feature::Groups)),
+            // A call that needs all nodes shows the failure of any.
+            quorum: if rng.bool() {
+                nodes
+            } else {
+                rng.usize(1..=nodes)
+            },
+            requests,
+            request_len: budget.draw(scenario, nodes * requests, rng),
+            replies,
+            reply_len: budget.draw(scenario, nodes * replies, rng),
+            timeout,
+            drop_after,
+            hedge_after,
+            cancel_rest: scenario.sometimes(Feature::CancelRest, 2, rng),
+            detach: kind.is_one_way() && rng.bool(),
+            // A message stream has the metadata of its first call.
+            has_metadata: scenario.sometimes(Feature::Metadata, 2, rng)
+                && kind != Kind::MulticastStream,
+            handlers: Handlers::Random,
+        };
+        if is_cancelled && rng.u32(..3) == 0 {
+            plan.run_until_cancelled();
+        }
+        plan
+    }
+
+    /// Makes the handlers wait for cancellation, if the call can be cancelled.
+    pub(crate) fn run_until_cancelled(&mut self) {
+        if !self.kind.is_one_way() {
+            self.handlers = Handlers::UntilCancelled;
+            // Streamed replies can decide the call, and its handlers would then continue as stragglers.
+            self.cancel_rest = true;
+        }
+    }
+}

@@ -1,0 +1,198 @@
+//! Runs seeds on all cores, and reports those that fail, panic, leak or hang.
+
+use std::num::NonZero;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, LazyLock, Mutex, Once};
+use std::time::Duration;
+use std::{env, panic, thread};
+
+use peak_alloc::PeakAlloc;
+use tokio::runtime::{Builder, Runtime};
+
+use crate::scenario::{Feature, Mode, Scenario};
+use crate::world::World;
+use crate::{checks, payload, tls};
+
+/// The real time after which a seed counts as hung. A deadlock or a busy loop stops the simulated clock.
+const HANG_TIMEOUT: Duration = Duration::from_secs(180);
+
+const MAX_PRINTED_VIOLATIONS: usize = 5;
+
+/// The heap that may stay allocated after all seeds, for the statics of libraries.
+const MAX_LEAKED_BYTES: usize = 16 * 1024;
+
+#[global_allocator]
+static HEAP: PeakAlloc = PeakAlloc;
+
+/// The thread name and message of each panic. tokio would hide the panics of background tasks.
+static PANICS: Mutex<Vec<(String, String)>> = Mutex::new(Vec::new());
+
+#[derive(Default)]
+struct Outcome {
+    violations: Vec<String>,
+    timeline: Vec<String>,
+}
+
+pub(crate) fn run_seeds(mode: Mode, default_count: u64) {
+    // The heap is measured for the whole process.
+    static EXCLUSIVE: Mutex<()> = Mutex::new(());
+    let _exclusive = EXCLUSIVE.lock();
+    initialize();
+    let baseline = HEAP.current_usage();
+
+    let first = variable("SEED");
+    let count = variable("SEEDS").unwrap_or(if first.is_some() { 1 } else { default_count });
+    let seeds = Mutex::new((first.unwrap_or(0)..).take(count as usize));
+    let next_seed = || seeds.lock().unwrap().next();
+    let (with, without) = (features("WITH"), features("WITHOUT"));
+
+    let failed = Mutex::new(Vec::new());
+    let work = || {
+        while let Some(seed) = next_seed() {
+            let scenario = Scenario::new(seed, mode, &with, &without);
+            let Outcome {
+                mut violations,
+                timeline,
+            } = supervise(scenario.clone());
+            if !violations.is_empty() {
+                if count == 1 {
+                    println!("{}", timeline.join("\n"));
+                }
+                violations.truncate(MAX_PRINTED_VIOLATIONS);
+                println!("{scenario}\n  - {}", violations.join("\n  - "));
+                failed.lock().unwrap().push(seed);
+            }
+        }
+    };
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, NonZero::get) {
+            scope.spawn(work);
+        }
+    });
+    let mut failed = failed.into_inner().unwrap();
+    failed.sort_unstable();
+    assert!(
+        failed.is_empty(),
+        "{} of {count} seeds failed: {failed:?}",
+        failed.len()
+    );
+    let leaked = HEAP.current_usage().saturating_sub(baseline);
+    assert!(
+        leaked <= MAX_LEAKED_BYTES,
+        "{count} seeds leaked {leaked} bytes"
+    );
+}
+
+fn variable(name: &str) -> Option<u64> {
+    let value = env::var(name).ok()?;
+    Some(
+        value
+            .parse()
+            .unwrap_or_else(|_| panic!("{name} must be a number, not {value:?}")),
+    )
+}
+
+fn features(variable: &str) -> Vec<Feature> {
+    let parse = |name| {
+        Feature::named(name).unwrap_or_else(|| panic!("{variable}: {name} is not a `Feature`"))
+    };
+    let names = env::var(variable).unwrap_or_default();
+    names.split_terminator(',').map(parse).collect()
+}
+
+fn initialize() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        // These would count as leaks.
+        LazyLock::force(&payload::POOL);
+        LazyLock::force(&tls::PEMS);
+        let default_hook = panic::take_hook();
+        panic::set_hook(Box::new(move |panic| {
+            let thread = thread::current().name().unwrap_or_default().to_owned();
+            PANICS.lock().unwrap().push((thread, panic.to_string()));
+            default_hook(panic);
+        }));
+    });
+}
+
+/// Runs `scenario` on a thread of its own, which is abandoned if it hangs.
+fn supervise(scenario: Scenario) -> Outcome {
+    let name = thread_name(&scenario);
+    let (sender, receiver) = mpsc::channel();
+    let thread = thread::Builder::new().name(name.clone());
+    let thread = thread
+        .spawn(move || drop(sender.send(run(&scenario))))
+        .unwrap();
+    let mut outcome = Outcome::default();
+    match receiver.recv_timeout(HANG_TIMEOUT) {
+        Ok(received) => {
+            // Frees the thread-local buffers.
+            thread.join().unwrap();
+            outcome = received;
+        }
+        Err(RecvTimeoutError::Timeout) => outcome.violations.push(format!(
+            "everything ends: the run hung for {HANG_TIMEOUT:?}"
+        )),
+        Err(RecvTimeoutError::Disconnected) => {
+            outcome.violations.push("the run panicked".to_owned())
+        }
+    }
+    let mut panics = PANICS.lock().unwrap();
+    let panics = panics.extract_if(.., |(thread, _)| *thread == name);
+    outcome
+        .violations
+        .splice(..0, panics.map(|(_, message)| message));
+    outcome
+}
+
+fn run(scenario: &Scenario) -> Outcome {
+    // The runtime draws back-off jitter and thrifty quorums from this generator.
+    fastrand::seed(scenario.seed);
+    let world = runtime(scenario).block_on(async {
+        let world = World::start(scenario.clone()).await;
+        world.run_workload().await;
+        world.recover().await;
+        world.shut_down().await;
+        world
+    });
+    if Arc::strong_count(&world) > 1 {
+        world.violation(
+            "everything ends: a replica, connector or quorum function was never dropped".to_owned(),
+        );
+    }
+    let history = world.history();
+    let violations = checks::violations(scenario, &history);
+    if violations.is_empty() {
+        return Outcome::default();
+    }
+    Outcome {
+        violations,
+        timeline: history.timeline(),
+    }
+}
+
+fn runtime(scenario: &Scenario) -> Runtime {
+    let mut builder;
+    match scenario.mode {
+        Mode::Simulated => {
+            builder = Builder::new_current_thread();
+            builder.enable_time().start_paused(true);
+        }
+        Mode::Real => {
+            builder = Builder::new_multi_thread();
+            builder
+                .enable_all()
+                .worker_threads(2)
+                .thread_name(thread_name(scenario));
+        }
+    }
+    #[cfg(tokio_unstable)]
+    builder.rng_seed(tokio::runtime::RngSeed::from_bytes(
+        &scenario.seed.to_le_bytes(),
+    ));
+    builder.build().unwrap()
+}
+
+fn thread_name(scenario: &Scenario) -> String {
+    format!("{:?} seed {}", scenario.mode, scenario.seed)
+}

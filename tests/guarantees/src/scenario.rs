@@ -1,0 +1,180 @@
+//! The features and parameters that a seed selects.
+
+use std::fmt;
+use std::time::Duration;
+
+use fastrand::Rng;
+
+use crate::plan::Kind;
+
+pub(crate) const MAX_SERVERS: u32 = 4;
+
+/// Declares [`Feature`], with the percentage of seeds that switch each one on.
+macro_rules! features {
+    ($($(#[$doc:meta])* $name:ident: $percent:literal,)*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub(crate) enum Feature { $($(#[$doc])* $name,)* }
+
+        const FEATURES: &[(Feature, u32)] = &[$((Feature::$name, $percent),)*];
+    };
+}
+
+features! {
+    PlainGrpc: 35,
+    /// The servers are systems, and call each other.
+    Systems: 35,
+    /// The servers call their clients.
+    ReverseCalls: 40,
+    NestedCalls: 35,
+    Groups: 30,
+    Hedging: 30,
+    Interceptors: 30,
+    Metadata: 30,
+    Tls: 15,
+    /// Managers send HTTP/2 pings.
+    Pings: 20,
+    SmallLimits: 20,
+    /// Payloads of up to 256 KiB.
+    MediumPayloads: 50,
+    /// Payloads of up to 4 MiB.
+    LargePayloads: 15,
+    /// Dozens of calls start at once.
+    Bursts: 20,
+    /// Gaps between calls that outlast the keep-alive timers.
+    IdlePeriods: 10,
+    Deadlines: 35,
+    DroppedCalls: 35,
+    CancelRest: 20,
+    SlowHandlers: 60,
+    ReleasingHandlers: 40,
+    FailingHandlers: 20,
+    PanickingHandlers: 20,
+    ConnectionAgeing: 30,
+    ShortGrace: 25,
+    /// Clients list server 1 twice, under different names.
+    Aliases: 8,
+    DelayedLinks: 70,
+    NarrowLinks: 70,
+    /// Socket buffers of 1 KiB to 4 MiB.
+    VariedBuffers: 60,
+    SplitWrites: 40,
+    GracefulRestarts: 50,
+    Crashes: 25,
+    LinkResets: 20,
+    LinkPauses: 20,
+    MovedAddresses: 15,
+    /// Two servers swap their IP addresses, and DNS follows late.
+    StaleDns: 10,
+    MembershipChanges: 15,
+}
+
+impl Feature {
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        let mut features = FEATURES.iter().map(|&(feature, _)| feature);
+        features.find(|feature| format!("{feature:?}") == name)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// Simulated links, one thread and a paused clock.
+    Simulated,
+    /// Loopback TCP, several threads and the real clock.
+    Real,
+}
+
+#[derive(Clone)]
+pub(crate) struct Scenario {
+    pub(crate) seed: u64,
+    pub(crate) mode: Mode,
+    pub(crate) servers: u32,
+    pub(crate) clients: u32,
+    pub(crate) kinds: Vec<Kind>,
+    /// One in this many steps of a handler is slow.
+    pub(crate) slowness_rarity: u32,
+    /// One in this many payloads is near a threshold.
+    pub(crate) threshold_rarity: u32,
+    features: Vec<Feature>,
+}
+
+impl Scenario {
+    /// Draws the scenario of `seed`, and forces some features on or off.
+    pub(crate) fn new(seed: u64, mode: Mode, with: &[Feature], without: &[Feature]) -> Self {
+        let mut rng = Rng::with_seed(seed);
+        let (servers, clients) = (rng.u32(1..=MAX_SERVERS), rng.u32(1..=2));
+        // Some faults show only in the absence of other traffic, so many seeds use one or two kinds of calls.
+        let mut kinds = Kind::ALL.to_vec();
+        rng.shuffle(&mut kinds);
+        kinds.truncate(1 << rng.u32(..5));
+
+        let mut features = Vec::new();
+        for &(feature, percent) in FEATURES {
+            if (rng.u32(..100) < percent || with.contains(&feature)) && !without.contains(&feature)
+            {
+                features.push(feature);
+            }
+        }
+        if features.contains(&Feature::PlainGrpc) {
+            features.retain(|&feature| feature != Feature::ReverseCalls);
+        }
+        Self {
+            seed,
+            mode,
+            servers,
+            clients,
+            kinds,
+            slowness_rarity: rng.u32(1..=4),
+            threshold_rarity: 1 << rng.u32(..4),
+            features,
+        }
+    }
+
+    pub(crate) fn has(&self, feature: Feature) -> bool {
+        self.features.contains(&feature)
+    }
+
+    /// Returns true once in `n` times if `feature` is on.
+    pub(crate) fn sometimes(&self, feature: Feature, n: u32, rng: &mut Rng) -> bool {
+        rng.u32(..n) == 0 && self.has(feature)
+    }
+
+    /// Returns whether a node may lead to a server with another id.
+    pub(crate) fn may_misroute(&self) -> bool {
+        self.has(Feature::Aliases) || self.has(Feature::StaleDns)
+    }
+
+    pub(crate) fn grace(&self) -> Duration {
+        Duration::from_millis(match self.mode {
+            _ if self.has(Feature::ShortGrace) => 200,
+            Mode::Real => 2000,
+            Mode::Simulated => 30_000,
+        })
+    }
+
+    /// Draws a duration of up to `max_millis`, which is cut short on the real clock.
+    pub(crate) fn duration(&self, max_millis: usize, rng: &mut Rng) -> Duration {
+        let max = match self.mode {
+            Mode::Simulated => max_millis,
+            Mode::Real => max_millis.min(32),
+        };
+        Duration::from_millis(log_uniform(max, rng) as u64)
+    }
+}
+
+impl fmt::Display for Scenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "SEED={}: {} servers, {} clients",
+            self.seed, self.servers, self.clients
+        )?;
+        writeln!(f, "  features: {:?}", self.features)?;
+        write!(f, "  calls: {:?}", self.kinds)
+    }
+}
+
+/// Draws a number of up to `max`, with each order of magnitude equally likely.
+pub(crate) fn log_uniform(max: usize, rng: &mut Rng) -> usize {
+    let bound = max >> rng.u32(..=max.ilog2());
+    rng.usize(bound / 2..=bound)
+}

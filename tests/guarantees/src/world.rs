@@ -1,0 +1,230 @@
+//! The shared state of a run, and its phases.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use fastrand::Rng;
+use futures::future::join_all;
+use tokio::runtime::Handle;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::caller::{self, Target};
+use crate::faults;
+use crate::history::{CallEnd, History};
+use crate::network::{Host, MAX_TRANSIT, Network};
+use crate::payload::Budget;
+use crate::plan::Plan;
+use crate::process::Process;
+use crate::scenario::{Feature, Mode, Scenario};
+
+pub(crate) struct World {
+    pub(crate) scenario: Scenario,
+    start: Instant,
+    rng: Mutex<Rng>,
+    budget: Mutex<Budget>,
+    history: Mutex<History>,
+    network: Mutex<Network>,
+    processes: Mutex<BTreeMap<Host, Arc<Process>>>,
+    restarting: Mutex<BTreeSet<Host>>,
+    /// The tasks that record `node_errors()`.
+    monitors: Mutex<JoinSet<()>>,
+}
+
+impl World {
+    pub(crate) async fn start(scenario: Scenario) -> Arc<Self> {
+        let mut rng = Rng::with_seed(scenario.seed).fork();
+        let network = Network::new(&scenario, &mut rng);
+        let hosts = network.hosts.clone();
+        let world = Arc::new(Self {
+            start: Instant::now(),
+            rng: Mutex::new(rng),
+            budget: Mutex::new(Budget::new(&scenario)),
+            history: Mutex::default(),
+            network: Mutex::new(network),
+            processes: Mutex::default(),
+            restarting: Mutex::default(),
+            monitors: Mutex::default(),
+            scenario,
+        });
+        for host in hosts {
+            Process::start(&world, host).await;
+        }
+        world
+    }
+
+    /// Makes calls and injects faults, and waits until all of them have ended.
+    pub(crate) async fn run_workload(self: &Arc<Self>) {
+        let mut rng = self.rng();
+        let (mut calls, mut faults) = (JoinSet::new(), JoinSet::new());
+        let max_gap_millis = 8 << rng.u32(..9);
+        let steps_per_fault = rng.u32(2..10);
+        for _ in 0..rng.u32(5..40) {
+            if rng.u32(..steps_per_fault) == 0 {
+                faults.spawn(faults::inject(Arc::clone(self)));
+            }
+            self.start_calls(&mut calls).await;
+            let is_idle = self.scenario.sometimes(Feature::IdlePeriods, 4, &mut rng);
+            sleep(self.duration(if is_idle { 60_000 } else { max_gap_millis })).await;
+        }
+        self.expect("all restarts end", faults.join_all()).await;
+        self.expect("all calls end", calls.join_all()).await;
+    }
+
+    /// Starts some calls in one process.
+    async fn start_calls(self: &Arc<Self>, calls: &mut JoinSet<CallEnd>) {
+        let mut rng = self.rng();
+        let mut callers = self.running();
+        callers.retain(|process| !self.restarting().contains(&process.host));
+        callers.retain(|process| !Target::all(self, process).is_empty());
+        let Some(process) = rng.choice(callers) else {
+            return;
+        };
+        let is_burst = self.scenario.sometimes(Feature::Bursts, 8, &mut rng);
+        let count = rng.u32(1..=if is_burst { 80 } else { 4 });
+        for (target, plan) in (0..count).filter_map(|_| caller::draw(self, &process)) {
+            // The first poll sends the call, so calls are sent in the order of their ids.
+            let mut call = caller::call(self, &process, target, plan, None);
+            if futures::poll!(&mut call).is_pending() {
+                calls.spawn(call);
+            }
+        }
+    }
+
+    /// Checks that every process reaches all of its peers again, and that background work ends.
+    pub(crate) async fn recover(self: &Arc<Self>) {
+        for process in self.running() {
+            let what = format!("process {} reaches all peers", process.id);
+            self.eventually(&what, async || self.probe(&process).await)
+                .await;
+        }
+        let is_idle = |process: &Arc<Process>| {
+            process
+                .manager()
+                .is_none_or(|manager| manager.calls_in_flight() == 0)
+        };
+        self.eventually("all handlers and stragglers end", async || {
+            self.running().iter().all(is_idle)
+                && self.history().runs.iter().all(|run| run.end.is_some())
+        })
+        .await;
+        // Reports of panics in one-way handlers may still be in transit.
+        if self.has(Feature::PanickingHandlers) && self.scenario.mode == Mode::Simulated {
+            sleep(MAX_TRANSIT).await;
+        }
+    }
+
+    async fn probe(self: &Arc<Self>, process: &Process) -> bool {
+        let targets = Target::all(self, process);
+        let calls_clients =
+            self.has(Feature::ReverseCalls) && matches!(process.host, Host::Server(_));
+        let mut succeeded = calls_clients == targets.iter().any(|target| target.is_reverse);
+        for target in targets {
+            let peers = if target.is_reverse {
+                self.scenario.clients
+            } else {
+                self.scenario.servers
+            };
+            let plan = Plan::probe(&self.scenario, peers as usize);
+            succeeded &=
+                caller::call(self, process, target, plan, None).await == CallEnd::Completed;
+        }
+        succeeded
+    }
+
+    /// Shuts down the clients and then the servers, and checks that no task is left.
+    pub(crate) async fn shut_down(&self) {
+        let (clients, servers): (Vec<_>, Vec<_>) = self
+            .running()
+            .into_iter()
+            .partition(|process| matches!(process.host, Host::Client(_)));
+        for processes in [clients, servers] {
+            let exits = processes.iter().map(|process| process.exit(self, true));
+            self.expect("all shutdowns end", join_all(exits)).await;
+        }
+        self.eventually("all tasks end", async || {
+            let mut monitors = self.monitors();
+            while monitors.try_join_next().is_some() {}
+            monitors.is_empty() && Handle::current().metrics().num_alive_tasks() == 0
+        })
+        .await;
+    }
+
+    /// Records a violation unless `future` completes.
+    async fn expect(&self, what: &str, future: impl Future) {
+        let limit = Duration::from_secs(match self.scenario.mode {
+            Mode::Simulated => 600,
+            Mode::Real => 60,
+        });
+        if timeout(limit, future).await.is_err() {
+            self.violation(format!(
+                "everything ends: expected that {what} within {limit:?}"
+            ));
+        }
+    }
+
+    /// Records a violation unless `condition` comes true.
+    async fn eventually(&self, what: &str, condition: impl AsyncFn() -> bool) {
+        let retry = async {
+            let mut interval = Duration::from_millis(5);
+            while !condition().await {
+                sleep(interval).await;
+                interval += interval / 2;
+            }
+        };
+        self.expect(what, retry).await;
+    }
+
+    pub(crate) fn violation(&self, violation: String) {
+        self.history().violations.push(violation);
+    }
+
+    pub(crate) fn has(&self, feature: Feature) -> bool {
+        self.scenario.has(feature)
+    }
+
+    pub(crate) fn now(&self) -> Duration {
+        self.start.elapsed()
+    }
+
+    pub(crate) fn rng(&self) -> Rng {
+        self.rng.lock().unwrap().fork()
+    }
+
+    pub(crate) fn duration(&self, max_millis: usize) -> Duration {
+        self.scenario.duration(max_millis, &mut self.rng())
+    }
+
+    pub(crate) fn process(&self, host: Host) -> Option<Arc<Process>> {
+        self.processes().get(&host).cloned()
+    }
+
+    pub(crate) fn running(&self) -> Vec<Arc<Process>> {
+        self.processes().values().cloned().collect()
+    }
+
+    pub(crate) fn budget(&self) -> MutexGuard<'_, Budget> {
+        self.budget.lock().unwrap()
+    }
+
+    pub(crate) fn history(&self) -> MutexGuard<'_, History> {
+        self.history.lock().unwrap()
+    }
+
+    pub(crate) fn network(&self) -> MutexGuard<'_, Network> {
+        self.network.lock().unwrap()
+    }
+
+    pub(crate) fn processes(&self) -> MutexGuard<'_, BTreeMap<Host, Arc<Process>>> {
+        self.processes.lock().unwrap()
+    }
+
+    pub(crate) fn restarting(&self) -> MutexGuard<'_, BTreeSet<Host>> {
+        self.restarting.lock().unwrap()
+    }
+
+    pub(crate) fn monitors(&self) -> MutexGuard<'_, JoinSet<()>> {
+        self.monitors.lock().unwrap()
+    }
+}
