@@ -14,15 +14,23 @@ use crate::util::Mutex;
 /// Beyond this number of limiters, those without calls in flight are evicted.
 const MAX_IDLE_LIMITERS: usize = 4096;
 
-/// The concurrency limits of one manager, by method and destination.
+/// The concurrency limits of one manager.
 #[derive(Debug, Default)]
 pub(crate) struct Admission(Mutex<Limiters>);
 
 #[derive(Debug, Default)]
 struct Limiters {
-    by_call: HashMap<(&'static str, Destination), Arc<Mutex<Limiter>>>,
+    by_class: HashMap<CallClass, Arc<Mutex<Limiter>>>,
     /// The number of limiters that survived the last eviction.
     retained: usize,
+}
+
+/// The calls that share one limit, because their latencies are comparable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct CallClass {
+    pub(crate) method: &'static str,
+    pub(crate) lane: Option<&'static str>,
+    pub(crate) destination: Destination,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -45,13 +53,12 @@ impl Admission {
     /// if it must be shed.
     pub(crate) fn admit(
         &self,
-        method: &'static str,
-        destination: Destination,
+        class: CallClass,
         replies: usize,
         now: Instant,
         deadline: Deadline,
     ) -> Option<Box<Permit>> {
-        let limiter = self.0.lock().get(method, destination);
+        let limiter = self.0.lock().get(class);
         let timeout = deadline.instant().map(|at| at - now);
         let ticket = limiter.lock().acquire(now, timeout)?;
         Some(Box::new(Permit {
@@ -71,13 +78,13 @@ impl Clone for Admission {
 }
 
 impl Limiters {
-    fn get(&mut self, method: &'static str, destination: Destination) -> Arc<Mutex<Limiter>> {
-        if self.by_call.len() > self.retained + MAX_IDLE_LIMITERS {
-            self.by_call
+    fn get(&mut self, class: CallClass) -> Arc<Mutex<Limiter>> {
+        if self.by_class.len() > self.retained + MAX_IDLE_LIMITERS {
+            self.by_class
                 .retain(|_, limiter| Arc::strong_count(limiter) > 1);
-            self.retained = self.by_call.len();
+            self.retained = self.by_class.len();
         }
-        Arc::clone(self.by_call.entry((method, destination)).or_default())
+        Arc::clone(self.by_class.entry(class).or_default())
     }
 }
 
@@ -111,12 +118,18 @@ mod tests {
     #[test]
     fn only_idle_limiters_are_evicted() {
         let mut limiters = Limiters::default();
-        let mut get = |id| limiters.get("Read", Destination::Node(NodeId::new(id)));
+        let mut get = |id| {
+            limiters.get(CallClass {
+                method: "Read",
+                lane: None,
+                destination: Destination::Node(NodeId::new(id)),
+            })
+        };
         let busy = get(0);
         for id in 1..10_000 {
             get(id);
         }
         assert!(Arc::ptr_eq(&busy, &get(0)));
-        assert!(limiters.by_call.len() <= MAX_IDLE_LIMITERS + 2);
+        assert!(limiters.by_class.len() <= MAX_IDLE_LIMITERS + 2);
     }
 }

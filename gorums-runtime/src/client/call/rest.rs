@@ -19,10 +19,10 @@ use crate::util::debug_fields;
 /// straggler as it arrives. Nodes that were skipped, or that a thrifty call did not contact, do not
 /// appear.
 ///
-/// The stragglers keep the call's deadline, retries and interceptors, but no longer depend on a
-/// parent call. Poll the stream promptly: these, and requests over plain gRPC, make progress only
-/// while it is polled. Give the call a timeout, because the manager's limits on stragglers apply
-/// only once the stream is dropped.
+/// The stragglers keep the call's deadline, retries and interceptors, but are no longer cancelled
+/// with a parent call. Poll the stream promptly, because retries and requests over plain gRPC make
+/// progress only while it is polled. Give the call a timeout, because the manager's limits on
+/// stragglers apply only once the stream is dropped.
 ///
 /// # Cancel safety
 ///

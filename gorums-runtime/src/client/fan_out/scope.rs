@@ -8,7 +8,7 @@ use tonic::Status;
 use tracing::span::EnteredSpan;
 
 use super::observer::CallObserver;
-use crate::client::admission::{Admission, Destination, Permit};
+use crate::client::admission::{Admission, CallClass, Destination, Permit};
 use crate::client::configuration::Configuration;
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
@@ -177,8 +177,12 @@ impl CallScope {
                 (Destination::Configuration(nodes.id()), nodes.size() / 2 + 1)
             }
         };
-        let (now, deadline) = (self.started_at, self.deadline);
-        let permit = admission.admit(method.path(), destination, replies, now, deadline);
+        let class = CallClass {
+            method: method.path(),
+            lane: options.lane(method),
+            destination,
+        };
+        let permit = admission.admit(class, replies, self.started_at, self.deadline);
         self.permit = Some(permit.ok_or(Rejection::Overloaded)?);
         Ok(())
     }

@@ -618,8 +618,8 @@ impl ManagerBuilder {
     /// 40 % of the time that the call's timeout leaves for queueing. Latency is measured until a
     /// majority has replied, so a slow or dead minority does not cause shedding.
     ///
-    /// Each method has a separate limit for each configuration, and for each node that is called
-    /// directly. The limit is at least one call. One-way and streaming calls are never shed. Exempt
+    /// Each method has a separate limit for each lane and destination (a configuration or a single
+    /// node). The limit is at least one call. One-way and streaming calls are never shed. Exempt
     /// long polls and heartbeats with [`CallOptions::never_shed`](crate::CallOptions::never_shed).
     pub fn admission_control(mut self) -> Self {
         self.messages.admission = Some(Admission::default());
