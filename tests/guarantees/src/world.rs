@@ -120,7 +120,8 @@ impl World {
         let calls_clients =
             self.has(Feature::ReverseCalls) && matches!(process.host, Host::Server(_));
         let mut succeeded = calls_clients == targets.iter().any(|target| target.is_reverse);
-        for target in targets {
+        // The clients come first, because their nodes last only as long as their connections.
+        for target in targets.into_iter().rev() {
             let peers = if target.is_reverse {
                 self.scenario.clients
             } else {

@@ -9,6 +9,7 @@ use gorums_runtime::tonic::Code;
 use super::{Checker, TIMER_SLACK};
 use crate::history::{Call, Cause, Exit, Run, RunEnd};
 use crate::network::{ALIAS, Host, MAX_TRANSIT};
+use crate::plan::Kind;
 use crate::process::{MAX_BACKOFF, SMALL_MESSAGE_BYTES};
 use crate::replica::PLANNED_FAILURE;
 use crate::scenario::{Feature, Mode};
@@ -21,10 +22,8 @@ impl Checker<'_> {
         let is_planned = match error.code() {
             PLANNED_FAILURE => return run.is_some_and(|run| run.has(RunEnd::Failed)),
             Code::Internal => return run.is_some_and(|run| run.has(RunEnd::Panicked)),
-            Code::OutOfRange => {
-                return has_small_limits
-                    && call.plan.request_len.max(call.plan.reply_len) > SMALL_MESSAGE_BYTES;
-            }
+            Code::OutOfRange => return has_small_limits && self.exceeds_size_limit(call),
+            Code::Unavailable => run.is_none() && self.may_miss_handover(call),
             Code::ResourceExhausted => has_small_limits,
             Code::DeadlineExceeded | Code::Cancelled => self.explains_early_end(call),
             _ => false,
@@ -131,6 +130,26 @@ impl Checker<'_> {
                 }
             })
             .map(|it| it.cause)
+    }
+
+    /// Returns whether `call` is oversized, or shares a gRPC message stream with an oversized call, which ends that stream.
+    fn exceeds_size_limit(&self, call: &Call) -> bool {
+        let is_oversized =
+            |call: &Call| call.plan.request_len.max(call.plan.reply_len) > SMALL_MESSAGE_BYTES;
+        let stream = |call: &Call| (call.process, call.plan.kind, call.plan.group);
+        let shares_stream =
+            self.scenario.has(Feature::PlainGrpc) && call.plan.kind == Kind::MulticastStream;
+        let mut calls = self.history.calls.iter();
+        is_oversized(call)
+            || (shares_stream
+                && calls.any(|other| stream(other) == stream(call) && is_oversized(other)))
+    }
+
+    /// Returns whether a full backlog can keep a request unread until its aged connection stops accepting requests.
+    fn may_miss_handover(&self, call: &Call) -> bool {
+        self.scenario.has(Feature::ConnectionAgeing)
+            && self.scenario.has(Feature::SmallLimits)
+            && (call.is_reverse || self.scenario.has(Feature::ShortGrace))
     }
 
     fn exit(&self, process: usize) -> Option<Exit> {

@@ -192,8 +192,9 @@ impl Checker<'_> {
             .calls
             .iter()
             .filter(|call| call.process == process);
-        // Calls that fail because the manager closes are not reported.
+        // Calls that fail because the manager closes, or that have expired from the start, are not reported.
         let exit = self.history.processes[process].exit;
+        let calls = calls.filter(|call| call.plan.timeout != Some(Duration::ZERO));
         for call in calls.filter(|call| exit.is_none_or(|exit| call.ended() < exit.ended)) {
             for error in call.errors.iter().filter(|error| error.node_id() == node) {
                 let is_copy = |report: &&Report| {
