@@ -5,16 +5,20 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use gorums_runtime::errors::{NodeError, QuorumCallError};
+use gorums_runtime::tonic::Code;
 use gorums_runtime::tonic::metadata::MetadataMap;
-use gorums_runtime::{CallOptions, Configuration, Correction, Multicast, NodeId, Replies, Thrifty};
+use gorums_runtime::{
+    CallOptions, Configuration, Correction, Multicast, NodeId, Replies, Retry, Thrifty,
+};
 use tokio::time::timeout;
 
 use crate::history::{Call, CallEnd};
 use crate::payload;
-use crate::plan::{Kind, Plan};
+use crate::plan::{Kind, MAX_ATTEMPTS, Plan};
 use crate::process::Process;
 use crate::proto::sim_gorums::{SimConfiguration, SimQuorumSpec};
 use crate::proto::{Reply, Request};
+use crate::replica::PLANNED_FAILURE;
 use crate::world::World;
 
 /// The metadata key whose value is the id of the call.
@@ -142,6 +146,17 @@ impl Caller {
                 let requests: Vec<_> = (0..plan.requests).map(request).collect();
                 self.node_result(first, one.upload(stream::iter(requests)).await)
             }
+            Kind::Aggregate if plan.reads_rest => {
+                let call = all.aggregate(request(0)).threshold(plan.quorum);
+                let (replies, mut rest) = match call.with_rest().await {
+                    Ok(decided) => decided,
+                    Err(error) => return self.aggregated(Err(error)),
+                };
+                while let Some((node, result)) = rest.next().await {
+                    self.node_result(node, result);
+                }
+                self.aggregated(Ok(replies))
+            }
             Kind::Aggregate => {
                 self.aggregated(all.aggregate(request(0)).threshold(plan.quorum).await)
             }
@@ -192,6 +207,10 @@ impl Caller {
         }
         if let Some(delay) = self.plan.hedge_after {
             options = options.with_thrifty(&Thrifty::uniform(&nodes.majority()).hedge_after(delay));
+        }
+        if self.plan.has_retry_policy {
+            let retry = Retry::attempts(MAX_ATTEMPTS).on([Code::Unavailable, PLANNED_FAILURE]);
+            options = options.with_retry(retry);
         }
         if self.plan.cancel_rest {
             options = options.cancel_rest();

@@ -8,6 +8,7 @@ use crate::payload::Budget;
 use crate::scenario::{Feature, Scenario};
 
 pub(crate) const GROUPS: [u64; 2] = [1, 2];
+pub(crate) const MAX_ATTEMPTS: u32 = 3;
 
 /// A method of the service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +82,8 @@ pub(crate) struct Plan {
     pub(crate) drop_after: Option<Duration>,
     pub(crate) hedge_after: Option<Duration>,
     pub(crate) cancel_rest: bool,
+    pub(crate) reads_rest: bool,
+    pub(crate) has_retry_policy: bool,
     pub(crate) detach: bool,
     pub(crate) has_metadata: bool,
     pub(crate) handlers: Handlers,
@@ -112,6 +115,8 @@ impl Plan {
             drop_after: None,
             hedge_after: None,
             cancel_rest: false,
+            reads_rest: false,
+            has_retry_policy: false,
             detach: false,
             has_metadata: false,
             handlers: Handlers::Prompt,
@@ -163,6 +168,8 @@ impl Plan {
             drop_after,
             hedge_after,
             cancel_rest: scenario.sometimes(Feature::CancelRest, 2, rng),
+            reads_rest: kind == Kind::Aggregate && scenario.sometimes(Feature::Rest, 2, rng),
+            has_retry_policy: scenario.sometimes(Feature::Retries, 2, rng),
             detach: kind.is_one_way() && rng.bool(),
             // A message stream has the metadata of its first call.
             has_metadata: scenario.sometimes(Feature::Metadata, 2, rng)
@@ -173,6 +180,11 @@ impl Plan {
             plan.run_until_cancelled();
         }
         plan
+    }
+
+    /// Returns whether the call may be retried. Only one method is idempotent.
+    pub(crate) fn may_retry(&self) -> bool {
+        self.has_retry_policy && self.kind == Kind::Aggregate
     }
 
     /// Makes the handlers wait for cancellation, if the call can be cancelled.

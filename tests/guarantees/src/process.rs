@@ -272,6 +272,9 @@ impl Setup<'_> {
 
     /// Sets the options that also apply to a server's calls to its clients.
     fn call_options(&self, mut builder: ManagerBuilder) -> ManagerBuilder {
+        if self.world.has(Feature::AdmissionControl) {
+            builder = builder.admission_control();
+        }
         if self.world.has(Feature::Interceptors) {
             builder = builder.intercept(PassThrough);
         }

@@ -66,6 +66,10 @@ features! {
     /// Two servers swap their IP addresses, and DNS follows late.
     StaleDns: 10,
     MembershipChanges: 15,
+    AdmissionControl: 25,
+    /// Callers read the responses that arrive after the quorum.
+    Rest: 25,
+    Retries: 25,
 }
 
 impl Feature {

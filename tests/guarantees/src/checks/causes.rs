@@ -24,12 +24,14 @@ impl Checker<'_> {
             Code::Internal => return run.is_some_and(|run| run.has(RunEnd::Panicked)),
             Code::OutOfRange => return has_small_limits && self.exceeds_size_limit(call),
             Code::Unavailable => run.is_none() && self.may_miss_handover(call),
-            Code::ResourceExhausted => has_small_limits,
+            Code::ResourceExhausted => has_small_limits || self.is_shed(id, call),
             Code::DeadlineExceeded | Code::Cancelled => self.explains_early_end(call),
             _ => false,
         };
         // A server that shuts down may refuse a request, but has to answer one that it has started in time.
-        let is_owed_reply = !call.is_reverse && run.is_some_and(|run| self.ends_within_grace(run));
+        let is_owed_reply = !call.is_reverse
+            && !call.plan.may_retry()
+            && run.is_some_and(|run| self.ends_within_grace(run));
         is_planned
             || self.is_duplicate(call, node)
             || self
@@ -150,6 +152,12 @@ impl Checker<'_> {
         self.scenario.has(Feature::ConnectionAgeing)
             && self.scenario.has(Feature::SmallLimits)
             && (call.is_reverse || self.scenario.has(Feature::ShortGrace))
+    }
+
+    /// Returns whether admission control may have rejected `call`, which it does for all nodes or none.
+    fn is_shed(&self, id: usize, call: &Call) -> bool {
+        let is_rejected = |&node: &NodeId| call.failed_on(node) && self.run(id, node).is_none();
+        self.scenario.has(Feature::AdmissionControl) && call.nodes.iter().all(is_rejected)
     }
 
     fn exit(&self, process: usize) -> Option<Exit> {

@@ -10,7 +10,7 @@ use gorums_runtime::NodeId;
 
 use crate::history::{Call, CallEnd, Cause, History, Report, Run, RunEnd};
 use crate::network::Host;
-use crate::plan::Kind;
+use crate::plan::{Kind, MAX_ATTEMPTS};
 use crate::scenario::{Feature, Mode, Scenario};
 
 /// The error of a few timers that each round up to a millisecond.
@@ -47,7 +47,7 @@ pub(crate) fn violations(scenario: &Scenario, history: &History) -> Vec<String> 
 struct Checker<'a> {
     scenario: &'a Scenario,
     history: &'a History,
-    /// By call and node.
+    /// The last run of each call on each node.
     runs: BTreeMap<(usize, NodeId), &'a Run>,
     violations: RefCell<Vec<String>>,
 }
@@ -64,7 +64,8 @@ impl Checker<'_> {
     /// Guarantee 1: a call succeeds only with a quorum, and a reply stream is not cut short without an error.
     fn replies_are_complete(&self, id: usize, call: &Call) {
         let has_replied = |&node: &NodeId| call.replies_from(node) == call.plan.replies;
-        let is_complete = if call.plan.kind == Kind::ReplyStream {
+        let reads_all = call.plan.reads_rest && call.plan.hedge_after.is_none();
+        let is_complete = if reads_all || call.plan.kind == Kind::ReplyStream {
             call.nodes
                 .iter()
                 .all(|node| has_replied(node) || call.failed_on(*node))
@@ -80,10 +81,14 @@ impl Checker<'_> {
 
     /// Guarantee 2.
     fn at_most_once(&self) {
-        for run @ Run { call, node, .. } in &self.history.runs {
-            if !std::ptr::eq(run, self.runs[&(*call, *node)]) {
+        let mut counts = BTreeMap::new();
+        for &Run { call, node, .. } in &self.history.runs {
+            let count = counts.entry((call, node)).or_insert(0);
+            *count += 1;
+            let may_retry = self.history.calls[call].plan.may_retry();
+            if *count > if may_retry { MAX_ATTEMPTS } else { 1 } {
                 self.fail(format!(
-                    "at most once: node {node} handled call {call} twice"
+                    "at most once: node {node} handled call {call} {count} times"
                 ));
             }
         }
@@ -104,6 +109,7 @@ impl Checker<'_> {
         {
             let call = &self.history.calls[id];
             let is_ordered = call.parent.is_none()
+                && !call.plan.may_retry()
                 && call.plan.hedge_after.is_none()
                 && !matches!(call.plan.kind, Kind::Upload | Kind::Concurrent);
             if is_ordered
