@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tokio::runtime::Handle;
 
+use super::link::Link;
 use super::network::{Network, address};
 use crate::client::manager::ManagerBuilder;
 use crate::rpc::NodeId;
@@ -246,6 +247,11 @@ impl Systems {
     /// Sets the one-way delay from one host to another.
     pub fn slow(&self, from: NodeId, to: NodeId, delay: Duration) {
         self.network.link(from, to).set_delay(delay);
+    }
+
+    /// Returns the link between two hosts, with `from` as its near host, for example to limit its rate.
+    pub fn link(&self, from: NodeId, to: NodeId) -> Link {
+        self.network.link(from, to)
     }
 
     /// Removes all cuts and delays. Data that was held is delivered.
