@@ -38,7 +38,7 @@ type Appending<'s> = BoxFuture<'s, Reply<BoxStream<'s, Reply<raft::StreamAppendR
 /// Entries and snapshots are sent in messages of about so many bytes, except for larger entries. None may have 4 MiB.
 const MESSAGE: usize = 128 * 1024;
 
-/// How many messages with entries are on their way to a member at once. Heartbeats may have to wait for them.
+/// How many messages with entries are on their way to a member at once.
 const IN_FLIGHT: usize = 16;
 
 /// How long to wait for a connection, or for another leader, before looking again.
@@ -257,9 +257,22 @@ impl network::NetStreamAppend<Types> for Peer {
                 }
                 node => node.map_err(failed)?,
             };
-            let messages = requests.map(split).map_ok(|it| stream::iter(it).map(Ok));
-            // Sent now, one after the other.
-            let send = move |message| node.append(message).send().map_err(Status::from);
+            // Entries have their own lane, so that heartbeats, which openraft sends by separate calls of this
+            // function, do not wait behind them. Whatever follows entries must stay in order with them.
+            let mut lane = "default";
+            let messages = requests.map(move |request| {
+                if !request.entries.is_empty() {
+                    lane = "entries";
+                }
+                split(request).map(|bodies| stream::iter(bodies).map(move |body| Ok((body, lane))))
+            });
+            // `send` starts each call immediately, which keeps them in order.
+            let send = move |(body, lane)| {
+                node.append(body)
+                    .with_lane(lane)
+                    .send()
+                    .map_err(Status::from)
+            };
             let replies = messages.try_flatten().map_ok(send).try_buffered(IN_FLIGHT);
             let results = replies.map(|reply| decode(&reply?)).map_err(failed);
             Ok(results.boxed())

@@ -324,3 +324,26 @@ async fn ten_groups_share_three_processes() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn leader_stays_while_a_follower_catches_up_over_a_saturated_link() {
+    let cluster = Cluster::start(3).await;
+    cluster.found(GROUP, &[1, 2, 3]).await;
+    let member = cluster.leader(1, GROUP).await;
+    let leader = *member.raft.node_id();
+    let [slow, other] = [0, 1].map(|it| (leader + it) % 3 + 1);
+    let [from, to] = [leader, slow].map(|id| NodeId::new(id as u32));
+    let _ = cluster.systems.link(from, to).with_rate(1_000_000);
+    for _ in 0..10 {
+        cluster.put(leader, GROUP, "k", &"x".repeat(100_000)).await;
+    }
+    cluster.kill(other, GROUP).await;
+    // Each read needs the slow follower to confirm the leader, while eight seconds of entries are queued.
+    for _ in 0..5 {
+        tokio::time::sleep(SECOND).await;
+        let read = tokio::time::timeout(SECOND / 2, cluster.get(leader, GROUP, ""));
+        read.await.expect("the leader has a quorum");
+    }
+    cluster.put(leader, GROUP, "k", "caught up").await;
+    assert_eq!(*cluster.leader(slow, GROUP).await.raft.node_id(), leader);
+}

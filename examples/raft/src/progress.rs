@@ -53,6 +53,10 @@ impl Progress {
         sequence >= self.since
     }
 
+    pub(crate) fn has_entries_in_flight(&self) -> bool {
+        !self.in_flight.is_empty()
+    }
+
     pub(crate) fn may_send(&self, options: &Options) -> bool {
         self.state == State::Replicate
             && self.bytes < options.window_bytes

@@ -29,8 +29,8 @@ use crate::storage::{self, StorageError};
 /// The time between two ticks.
 const TICK: Duration = Duration::from_millis(30);
 
-/// How long the leader waits for an answer to AppendEntries.
-const APPEND_TIMEOUT: Duration = Duration::from_secs(1);
+/// The timeout of heartbeats and vote requests.
+const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A server of the replicated map. Clones are the same server.
 #[derive(Clone, Debug)]
@@ -210,7 +210,7 @@ impl Replica {
     /// Starts a call to another server. Its reply makes the next step.
     fn send(&self, Message { to, request }: Message) {
         let node = self.system().manager().node(to).map(RaftNode::new);
-        let options = CallOptions::new().with_timeout(APPEND_TIMEOUT);
+        let options = CallOptions::new().with_timeout(CALL_TIMEOUT);
         let node = node.map(|node| node.with_options(options)).ok();
         let replica = self.clone();
         match request {
@@ -224,6 +224,14 @@ impl Replica {
                 });
             }
             Request::AppendEntries(request, sent) => {
+                // Entries have their own lane, so that heartbeats do not wait behind them. They have no
+                // timeout, since resending would only add to a slow link's backlog.
+                let options = if request.entries.is_empty() {
+                    CallOptions::inherit()
+                } else {
+                    CallOptions::new().with_lane("entries")
+                };
+                let node = node.map(|node| node.with_options(options));
                 let call = node.map(|node| node.append_entries(request).independent().start());
                 tokio::spawn(async move {
                     let reply = match call {

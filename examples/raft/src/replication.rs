@@ -120,7 +120,13 @@ impl Raft {
         let Some(progress) = leader.progress.get(&to) else {
             return;
         };
-        let prev_log_index = (progress.next - 1).clamp(start, last);
+        let prev_log_index = if progress.has_entries_in_flight() {
+            // The heartbeat may overtake those entries, so it names one that the server already has.
+            let matching = leader.acknowledged.of(&to);
+            matching.filter(|index| *index >= start).unwrap_or(0)
+        } else {
+            (progress.next - 1).clamp(start, last)
+        };
         leader.sequence += 1;
         let request = AppendEntriesRequest {
             term: self.term,

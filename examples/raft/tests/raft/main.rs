@@ -1,5 +1,6 @@
 //! The map under faults, and the program as its users run it.
 
+mod catch_up;
 mod command_line;
 #[cfg(unix)]
 mod keeping;
