@@ -23,8 +23,8 @@ impl Checker<'_> {
             PLANNED_FAILURE => return run.is_some_and(|run| run.has(RunEnd::Failed)),
             Code::Internal => return run.is_some_and(|run| run.has(RunEnd::Panicked)),
             Code::OutOfRange => return has_small_limits && self.exceeds_size_limit(call),
-            Code::Unavailable => run.is_none() && self.may_miss_handover(call),
             Code::ResourceExhausted => has_small_limits || self.is_shed(id, call),
+            Code::Unavailable => self.may_miss_handover(call, run.is_some()),
             Code::DeadlineExceeded | Code::Cancelled => self.explains_early_end(call),
             _ => false,
         };
@@ -147,11 +147,18 @@ impl Checker<'_> {
                 && calls.any(|other| stream(other) == stream(call) && is_oversized(other)))
     }
 
-    /// Returns whether a full backlog can keep a request unread until its aged connection stops accepting requests.
-    fn may_miss_handover(&self, call: &Call) -> bool {
-        self.scenario.has(Feature::ConnectionAgeing)
+    /// Returns whether a full backlog can keep `call` on an aged connection for longer than that stays open.
+    fn may_miss_handover(&self, call: &Call, has_started: bool) -> bool {
+        let has_short_grace = self.scenario.has(Feature::ShortGrace);
+        // After the grace period, a server waits for its own handlers but not for those of its client.
+        let is_exposed = if call.is_reverse {
+            has_short_grace || !has_started
+        } else {
+            has_short_grace && !has_started
+        };
+        is_exposed
+            && self.scenario.has(Feature::ConnectionAgeing)
             && self.scenario.has(Feature::SmallLimits)
-            && (call.is_reverse || self.scenario.has(Feature::ShortGrace))
     }
 
     /// Returns whether admission control may have rejected `call`, which it does for all nodes or none.
