@@ -1,6 +1,7 @@
 //! Handles keep nodes connected, and dropping the last one frees all resources.
 //!
 //! One test counts the descriptors of the process; the others release theirs.
+#![cfg(target_os = "linux")]
 
 use std::time::Duration;
 

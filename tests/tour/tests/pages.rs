@@ -1,7 +1,6 @@
 //! The guide's first service is this crate, and it runs. The README shows parts of it.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 const README: &str = include_str!("../../../README.md");
 const CHAPTER: &str = include_str!("../../../gorums-runtime/guide/services.md");
@@ -60,7 +59,11 @@ fn it_prints_what_it_wrote() {
 }
 
 #[test]
+#[cfg(unix)]
 fn the_replica_serves_until_it_is_terminated() {
+    use std::io::{BufRead, BufReader};
+    use std::process::Stdio;
+
     let mut replica = Command::new(env!("CARGO_BIN_EXE_replica"));
     let replica = replica.args(["127.0.0.1:0", env!("CARGO_TARGET_TMPDIR")]);
     let mut replica = replica.stdout(Stdio::piped()).spawn().expect("it starts");
