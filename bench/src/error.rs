@@ -26,6 +26,12 @@ pub(crate) enum Error {
     /// The raw TCP server cannot listen.
     #[error("cannot listen for raw TCP: {0}")]
     Listen(io::Error),
+    /// A server or proxy of `links` cannot listen.
+    #[error("cannot listen on the loopback interface: {0}")]
+    Loopback(io::Error),
+    /// A scenario of `links` needs the simulated network.
+    #[error("only bandwidth, mixed and lagging run over TCP; omit --tcp for the other scenarios")]
+    SimulatedOnly,
     /// The servers' addresses are wrong, or they cannot be reached.
     #[error(transparent)]
     Manager(#[from] ManagerError),

@@ -5,6 +5,7 @@ mod bare;
 mod client;
 mod compare;
 mod error;
+mod links;
 mod load;
 mod memory;
 mod metrics;
@@ -60,6 +61,7 @@ fn main() -> ExitCode {
         Mode::Run(run) => load::run(&run),
         Mode::Memory(args) => memory::run(&args),
         Mode::Compare(compare) => compare::run(&compare),
+        Mode::Links(args) => links::run(&args),
         Mode::Peers(args) => peers::run(&args),
         Mode::Metrics(args) => metrics_overhead::run(&args),
         Mode::Thrifty(args) => thrifty::run(&args),

@@ -412,6 +412,47 @@ fn replicated_systems_are_measured_beside_their_floors() {
 }
 
 #[test]
+fn links_reports_each_system_as_text_and_json() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let path = directory.path().join("links.json");
+    let file = path.to_str().expect("a UTF-8 path");
+    let text = succeed(&[
+        "links",
+        "narrow",
+        "--systems",
+        "streams,tonic",
+        "--json",
+        file,
+    ]);
+    assert!(
+        text.contains("node streams") && text.contains("reads, 2 Mbit/s"),
+        "{text}"
+    );
+
+    let json = std::fs::read(&path).expect("the file exists");
+    let results: Value = serde_json::from_slice(&json).expect("it is JSON");
+    let table = &results["tables"][0];
+    assert_eq!(table["systems"], serde_json::json!(["streams", "tonic"]));
+    // On the simulated clock, the link's rate determines the time.
+    for (row, bits_per_second) in [2e6, 2e6, 5e5, 5e5].into_iter().enumerate() {
+        let ideal = f64::from(3 << 20) * 8.0 / bits_per_second;
+        for system in 0..2 {
+            let seconds = table["rows"][row]["values"][system].as_f64();
+            assert!(
+                Some(ideal) < seconds && seconds < Some(1.1 * ideal),
+                "{text}"
+            );
+        }
+    }
+}
+
+#[test]
+fn links_rejects_simulated_scenarios_over_tcp() {
+    let error = fail(&["links", "restart", "--tcp"]);
+    assert!(error.contains("omit --tcp"), "{error}");
+}
+
+#[test]
 fn missing_state_directory_is_reported() {
     let error = fail(&["systems", "--state", "disk", "--dir", "/no/such/directory"]);
     let expected = "cannot create a directory in /no/such/directory";
@@ -423,7 +464,7 @@ fn missing_state_directory_is_reported() {
 fn help_lists_the_commands_and_the_options_of_thrifty() {
     let commands = succeed(&["--help"]);
     for command in [
-        "server", "run", "memory", "compare", "peers", "thrifty", "systems",
+        "server", "run", "memory", "compare", "links", "peers", "thrifty", "systems",
     ] {
         let start = format!("\n  {command} ");
         assert!(

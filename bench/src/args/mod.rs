@@ -1,5 +1,7 @@
 //! The command line.
 
+pub(crate) mod links;
+
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
@@ -29,6 +31,8 @@ pub(crate) enum Mode {
     Memory(Memory),
     /// Measure all systems and compare them
     Compare(Compare),
+    /// Measure calls on slow and distant links, with crashing replicas and under overload
+    Links(links::Links),
     /// Measure calls between peers: local, nested, reverse, all-to-all, and during a snapshot transfer
     Peers(Peers),
     /// Measure the overhead of metrics; requires --features metrics

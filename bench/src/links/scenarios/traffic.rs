@@ -1,0 +1,78 @@
+//! Reads and writes of a given size, and callers that repeat them.
+
+use std::fmt;
+use std::time::Duration;
+
+use futures::Stream;
+use futures::channel::mpsc;
+use tokio::time::{Instant, sleep};
+
+use crate::links::client::{Call, Client};
+
+pub(super) const KIB: usize = 1 << 10;
+pub(super) const MIB: usize = 1 << 20;
+
+/// The pause after a failed call. Without it, calls that fail at once would stop the simulated clock.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// The time between the starts of two callers. Multiplexed calls that start together also end together, and would then
+/// leave the link idle for a round trip.
+const START_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Determines whether the request or the reply carries the payload.
+#[derive(Clone, Copy)]
+pub(super) enum Operation {
+    Write,
+    Read,
+}
+
+impl Operation {
+    pub(super) const ALL: [Self; 2] = [Self::Write, Self::Read];
+
+    pub(super) fn of(self, bytes: usize) -> Call {
+        let mut call = Call::default();
+        match self {
+            Self::Write => call.work.data = vec![0; bytes].into(),
+            Self::Read => call.work.reply_bytes = bytes as u32,
+        }
+        call
+    }
+}
+
+impl fmt::Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Write => "writes",
+            Self::Read => "reads",
+        })
+    }
+}
+
+/// Starts callers that repeat `call` until the returned stream is dropped. The stream yields the time of each success.
+pub(super) fn closed_loop(
+    client: &Client,
+    callers: usize,
+    call: &Call,
+) -> impl Stream<Item = Instant> + use<> {
+    let (sender, successes) = mpsc::unbounded();
+    for caller in 0..callers as u32 {
+        let (client, call, sender) = (client.clone(), call.clone(), sender.clone());
+        tokio::spawn(async move {
+            sleep(caller * START_INTERVAL).await;
+            while !sender.is_closed() {
+                match client.call(&call).await {
+                    Ok(()) => _ = sender.unbounded_send(Instant::now()),
+                    Err(_) => sleep(RETRY_DELAY).await,
+                }
+            }
+        });
+    }
+    successes
+}
+
+/// Returns the latency of one call, or `None` if it fails.
+pub(super) async fn latency(client: &Client, call: &Call) -> Option<Duration> {
+    let start = Instant::now();
+    client.call(call).await.ok()?;
+    Some(start.elapsed())
+}
