@@ -1,9 +1,11 @@
 //! Whole quorum calls, with the work of their servers, in one thread and without a network.
 
+use std::future::{pending, ready};
+use std::io;
 use std::time::Duration;
 
-use gorums_runtime::testing::{self, Replicas};
-use gorums_runtime::{CallOptions, Context, Correction, Replies};
+use futures::channel::mpsc;
+use gorums_runtime::{CallOptions, Context, Correction, Manager, Replies, Server};
 use tokio::runtime::{Builder, Runtime};
 use tonic::Status;
 
@@ -15,6 +17,8 @@ use super::proto::bench_gorums::{
 
 /// Warm-up calls, which keep one-time allocations out of the measurement.
 const WARMUP: usize = 200;
+
+const PIPE_BYTES: usize = 64 << 10;
 
 struct Echo;
 
@@ -75,11 +79,30 @@ impl BenchQuorumSpec for All {
     }
 }
 
+/// Starts `n` replicas behind in-memory pipes. `testing::replicas` would add its simulated links to the measurement.
+async fn connect_to_replicas(n: u32) -> Manager {
+    let mut listeners = Vec::new();
+    for _ in 0..n {
+        let (listener, incoming) = mpsc::unbounded();
+        let server = Server::new(BenchReplicaServer::new(Echo));
+        tokio::spawn(server.serve_connections(incoming, pending()));
+        listeners.push(listener);
+    }
+    let builder = Manager::builder()
+        .addresses((1..=n).map(|port| format!("127.0.0.1:{port}")))
+        .connector(move |address| {
+            let (client, server) = tokio::io::duplex(PIPE_BYTES);
+            let listener = &listeners[usize::from(address.port()) - 1];
+            let accepted = listener.unbounded_send(io::Result::Ok(server));
+            ready(accepted.map(|()| client).map_err(io::Error::other))
+        });
+    builder.connect().await.expect("the replicas are up")
+}
+
 /// Replicas and their client.
 pub(crate) struct Cluster {
     runtime: Runtime,
     bench: BenchConfiguration<All>,
-    _replicas: Replicas,
 }
 
 impl Cluster {
@@ -87,14 +110,9 @@ impl Cluster {
     pub(crate) fn start(n: u32) -> Self {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.expect("there is a runtime");
-        let replicas = testing::replicas(n, |_| BenchReplicaServer::new(Echo));
-        let replicas = runtime.block_on(replicas).expect("there are replicas");
-        let bench = BenchConfiguration::new(replicas.configuration()).with_spec(All(n as usize));
-        let cluster = Self {
-            runtime,
-            bench,
-            _replicas: replicas,
-        };
+        let manager = runtime.block_on(connect_to_replicas(n));
+        let bench = BenchConfiguration::new(manager.configuration()).with_spec(All(n as usize));
+        let cluster = Self { runtime, bench };
         cluster.call(WARMUP);
         cluster
     }
