@@ -3,11 +3,14 @@
 
 pub mod example;
 
-/// A chapter of the guide. The definitions of `links.md` come first, so that they win over those for readers on GitHub.
+/// Declares a module for each chapter.
+///
+/// `links.md` comes first, so that its rustdoc targets override the chapter's file links. The examples are not
+/// doctests: the repository's `tests/guide` crate supplies their setup and runs them.
 macro_rules! chapters {
     ($($name:ident: $text:literal)*) => {$(
-        #[cfg_attr(any(not(doctest), feature = "_guide"), doc = include_str!("links.md"))]
-        #[cfg_attr(any(not(doctest), feature = "_guide"), doc = include_str!($text))]
+        #[cfg_attr(not(doctest), doc = include_str!("links.md"))]
+        #[cfg_attr(not(doctest), doc = include_str!($text))]
         pub mod $name {}
     )*};
 }
@@ -16,6 +19,7 @@ chapters! {
     services: "services.md"
     calls: "calls.md"
     quorum_systems: "quorum_systems.md"
+    wide_area: "wide_area.md"
     atomic_register: "atomic_register.md"
     nodes: "nodes.md"
     replicas: "replicas.md"

@@ -1,4 +1,4 @@
-/// The handlers of `Storage` that an example does not show, by their methods. They need a field `entries`.
+/// Implements the named `Storage` handlers, for a type with an `entries` field.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! guide_handlers {

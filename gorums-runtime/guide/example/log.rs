@@ -1,4 +1,4 @@
-//! A replicated log, the clients that follow it, and the transfer of its state.
+//! A replicated log with followers and snapshots.
 //!
 //! The structs, and the modules of each service, are generated from this proto:
 //!
@@ -14,12 +14,12 @@ pub use follower_gorums::{FollowerConfiguration, FollowerReplica, FollowerReplic
 pub use log_gorums::{LogConfiguration, LogReplica, LogReplicaServer};
 pub use snapshots_gorums::{SnapshotsConfiguration, SnapshotsReplica, SnapshotsReplicaServer};
 
-/// A member whose log is empty, for examples that do not use it.
+/// A replica with an empty log, for examples that only need a service.
 #[derive(Clone, Copy, Debug)]
 pub struct Log;
 
 impl Log {
-    /// The member at this process of a system.
+    /// Creates the service for a member.
     pub fn of(_: &System) -> LogReplicaServer {
         LogReplicaServer::new(Self)
     }

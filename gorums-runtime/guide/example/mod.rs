@@ -5,5 +5,4 @@ pub mod log;
 #[doc(hidden)]
 pub mod prelude;
 mod quorum_functions;
-mod run;
 pub mod storage;

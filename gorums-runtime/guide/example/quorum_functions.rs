@@ -1,5 +1,4 @@
-/// The quorum functions of `Storage` that an example does not show, by their methods. They need a field
-/// `quorums`.
+/// Implements the named `Storage` quorum functions, for a type with a `quorums` field.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! guide_quorum_functions {
@@ -35,9 +34,10 @@ macro_rules! guide_quorum_functions {
     (@read_correctable) => {
         fn read_correctable_qf(&self, replies: &mut Replies<Entry>) -> Option<Correction<Entry>> {
             let (level, newest) = (replies.len() as i32, replies.latest()?.1.clone());
-            Some(match replies.form(&self.quorums) {
-                true => Correction::last(newest, level),
-                false => Correction::preliminary(newest, level),
+            Some(if replies.form(&self.quorums) {
+                Correction::last(newest, level)
+            } else {
+                Correction::preliminary(newest, level)
             })
         }
     };

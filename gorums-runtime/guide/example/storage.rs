@@ -23,13 +23,13 @@ pub use storage_gorums::{
 pub struct Entries(Mutex<HashMap<String, Entry>>);
 
 impl Entries {
-    /// The entry with this key, or an empty one.
+    /// Returns the entry for `key`, or an empty one.
     pub fn get(&self, key: &Key) -> Entry {
         let entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         entries.get(&key.name).cloned().unwrap_or_default()
     }
 
-    /// Whether the entry is newer than the one before, and was stored therefore.
+    /// Stores `entry` if it is newer than the current one, and returns whether it was.
     pub fn put(&self, entry: Entry) -> bool {
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let current = entries.entry(entry.key.clone()).or_default();
@@ -54,7 +54,7 @@ impl StorageReplica for Replica {
     }
 }
 
-/// Decides by majorities, any two of which have a replica in common.
+/// Quorum functions that wait for a majority.
 #[derive(Clone, Debug)]
 pub struct Majority {
     /// The majorities.
@@ -67,13 +67,13 @@ impl StorageQuorumSpec for Majority {
     }
 }
 
-/// The service on the nodes of `configuration`, decided by majorities.
+/// Creates a handle that uses the [`Majority`] quorum functions.
 pub fn majority_of(configuration: &Configuration) -> StorageConfiguration<Majority> {
     let quorums = configuration.majority();
     StorageConfiguration::new(configuration.clone()).with_spec(Majority { quorums })
 }
 
-/// An entry with the key that [`key`] returns.
+/// Creates an entry for [`key`].
 pub fn entry(value: &str, version: u64) -> Entry {
     Entry {
         key: key().name,
@@ -82,17 +82,17 @@ pub fn entry(value: &str, version: u64) -> Entry {
     }
 }
 
-/// The key of the examples.
+/// Returns the key that the examples use.
 pub fn key() -> Key {
     let name = "k".to_owned();
     Key { name }
 }
 
-/// Three replicas in memory that have the entry `one`.
+/// Starts three in-memory replicas that store the value `one`.
 ///
 /// # Errors
 ///
-/// If a replica cannot be connected to.
+/// See [`testing::replicas`].
 pub async fn cluster()
 -> Result<(testing::Replicas, StorageConfiguration<Majority>), Box<dyn std::error::Error>> {
     let start = |_| {

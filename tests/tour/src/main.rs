@@ -47,5 +47,14 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let read = register.read(ReadRequest {}).with_timeout(Duration::from_secs(1));
     let newest = read.majority().await?.take_max_by_key(|state| state.timestamp);
     println!("{}", newest.unwrap_or_default().value);
+
+    // A quorum function: wait until a majority has sent the same value.
+    let majority = manager.configuration().majority();
+    let read = register.read(ReadRequest {}).with_timeout(Duration::from_secs(1));
+    let agreed = read.quorum(move |replies| replies.agree(&majority, |state| state.value.clone()));
+    assert_eq!(agreed.await?, "hello");
+
+    // Let the slowest replica receive its requests before the process exits.
+    manager.shutdown(Duration::from_secs(2)).await?;
     Ok(())
 }

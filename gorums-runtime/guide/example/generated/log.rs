@@ -13,7 +13,7 @@ pub struct Command {
 #[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Entry {
-    /// From 1 on.
+    /// Starts at 1.
     #[prost(uint64, tag = "1")]
     pub index: u64,
     /// Field `command`, number 2.
@@ -163,7 +163,7 @@ pub mod log_client {
             self.inner.unary(req, path, codec).await
         }
 
-        /// The commands that any majority has. Clients call any member.
+        /// Returns the longest log of a majority. Clients call any member.
         pub async fn read(
             &mut self,
             request: impl tonic::IntoRequest<()>,
@@ -203,7 +203,7 @@ pub mod log_client {
             self.inner.unary(req, path, codec).await
         }
 
-        /// What each member has. Members call it.
+        /// Returns the member's log. Members call it.
         pub async fn fetch(
             &mut self,
             request: impl tonic::IntoRequest<()>,
@@ -274,7 +274,7 @@ pub mod log_gorums {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
-        /// What each member has. Members call it.
+        /// Returns the member's log. Members call it.
         pub fn fetch(
             &self,
             request: (),
@@ -323,7 +323,7 @@ pub mod log_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
-        /// The commands that any majority has. Clients call any member.
+        /// Returns the longest log of a majority. Clients call any member.
         pub fn read(&self, request: ()) -> gorums_runtime::NodeCall<methods::Read> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
@@ -342,7 +342,7 @@ pub mod log_gorums {
             Output = Result<super::Position, gorums_runtime::tonic::Status>,
         > + Send;
 
-        /// The commands that any majority has. Clients call any member.
+        /// Returns the longest log of a majority. Clients call any member.
         fn read(
             &self,
             ctx: &gorums_runtime::Context,
@@ -360,7 +360,7 @@ pub mod log_gorums {
             Output = Result<super::Position, gorums_runtime::tonic::Status>,
         > + Send;
 
-        /// What each member has. Members call it.
+        /// Returns the member's log. Members call it.
         fn fetch(
             &self,
             ctx: &gorums_runtime::Context,
@@ -537,7 +537,7 @@ pub mod snapshots_client {
             self
         }
 
-        /// Takes over the commands of another member, however many there are.
+        /// Receives another member's log, of any size.
         pub async fn install(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::Command>,
@@ -633,7 +633,7 @@ pub mod snapshots_gorums {
             super::snapshots_client::SnapshotsClient::new(self.0.as_node().channel())
         }
 
-        /// Takes over the commands of another member, however many there are.
+        /// Receives another member's log, of any size.
         pub fn install(
             &self,
             requests: impl gorums_runtime::codegen::Stream<
@@ -648,7 +648,7 @@ pub mod snapshots_gorums {
     ///
     /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait SnapshotsReplica: Send + Sync + 'static {
-        /// Takes over the commands of another member, however many there are.
+        /// Receives another member's log, of any size.
         fn install(
             &self,
             ctx: &gorums_runtime::Context,
@@ -708,7 +708,7 @@ pub mod follower_client {
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
 
-    /// What a client serves to follow the log of a member.
+    /// Served by clients that follow a member's log.
     #[derive(Debug, Clone)]
     pub struct FollowerClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -821,7 +821,7 @@ pub mod follower_client {
 
 /// Quorum calls and single-node calls for the `log.Follower` service.
 ///
-/// What a client serves to follow the log of a member.
+/// Served by clients that follow a member's log.
 pub mod follower_gorums {
     #![allow(dead_code)]
 

@@ -28,7 +28,7 @@ pub struct Entry {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Ack {
-    /// Whether the entry was newer than the one before.
+    /// Whether the entry was newer than the stored one.
     #[prost(bool, tag = "1")]
     pub new: bool,
 }

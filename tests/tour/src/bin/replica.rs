@@ -6,6 +6,7 @@ use std::sync::Mutex;
 use gorums_runtime::prost::Message;
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{Context, Server};
+#[cfg(unix)]
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::block_in_place;
 
@@ -15,7 +16,7 @@ mod register {
 use register::register_gorums::{RegisterReplica, RegisterReplicaServer};
 use register::{ReadRequest, State, WriteResponse};
 
-/// Keeps the newest state in memory, and in a file of this directory.
+/// Keeps the newest state in memory, and in a file in the given directory.
 struct Replica(PathBuf, Mutex<State>);
 
 impl Replica {
@@ -30,13 +31,15 @@ impl Replica {
     }
 }
 
-/// Replaces the file. Once this returns, the state survives a loss of power.
+/// Replaces the state file atomically and durably.
 fn save(dir: &Path, state: &State) -> io::Result<()> {
     let mut file = File::create(dir.join("new"))?;
     file.write_all(&state.encode_to_vec())?;
     file.sync_all()?;
     fs::rename(dir.join("new"), dir.join("state"))?;
-    File::open(dir)?.sync_all()
+    #[cfg(unix)]
+    File::open(dir)?.sync_all()?;
+    Ok(())
 }
 
 impl RegisterReplica for Replica {
@@ -47,7 +50,7 @@ impl RegisterReplica for Replica {
     async fn write(&self, _: &Context, written: State) -> Result<WriteResponse, Status> {
         let mut current = self.1.lock().unwrap();
         if written.timestamp > current.timestamp {
-            // First the disk, then the answer.
+            // Make the write durable before acknowledging it.
             block_in_place(|| save(&self.0, &written))
                 .map_err(|error| Status::internal(error.to_string()))?;
             *current = written;
@@ -60,9 +63,12 @@ impl RegisterReplica for Replica {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut arguments = std::env::args().skip(1);
     let (Some(address), Some(dir)) = (arguments.next(), arguments.next()) else {
-        return Err("give HOST:PORT and a directory".into());
+        return Err("usage: replica HOST:PORT DIRECTORY".into());
     };
+    #[cfg(unix)]
     let mut terminated = signal(SignalKind::terminate())?;
+    #[cfg(windows)]
+    let mut terminated = tokio::signal::windows::ctrl_c()?;
     let replica = RegisterReplicaServer::new(Replica::open(dir.into())?);
     let server = Server::new(replica).bind(&address).await?;
     println!("serving on {}", server.address());

@@ -1,20 +1,18 @@
 //! Consistency of the published packages with the repository and its documentation.
 
 use std::fs;
-use std::path::{Path, PathBuf};
 
-const PUBLISHED: [&str; 6] = [
+use crate::root;
+
+const PUBLISHED: [&str; 7] = [
     "gorums-build",
     "gorums-faults",
     "gorums-quorum",
     "gorums-quorums",
     "gorums-runtime",
+    "gorums-store",
     "protoc-gen-gorums-rs",
 ];
-
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
-}
 
 fn read(file: &str) -> String {
     fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))

@@ -1,14 +1,9 @@
 //! Checks `docs/architecture.md` against the runtime's sources.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
 
 use crate::module_graph::LAYERS;
-
-pub(crate) fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
-}
+use crate::{root, sources};
 
 fn page() -> String {
     fs::read_to_string(root().join("docs/architecture.md")).expect("the page is there")
@@ -16,27 +11,10 @@ fn page() -> String {
 
 /// Returns the inline code spans of the page.
 fn names(page: &str) -> Vec<&str> {
-    page.split('`').skip(1).step_by(2).collect()
-}
-
-/// All sources of the runtime, by their paths from `gorums-runtime/src`.
-pub(crate) fn sources() -> BTreeMap<String, String> {
-    fn read(folder: &Path, source: &Path, files: &mut BTreeMap<String, String>) {
-        for entry in fs::read_dir(folder).expect("a folder") {
-            let path = entry.expect("an entry").path();
-            if path.is_dir() {
-                read(&path, source, files);
-            } else {
-                let name = path.strip_prefix(source).expect("it is inside");
-                let text = fs::read_to_string(&path).expect("a source");
-                files.insert(name.to_string_lossy().replace('\\', "/"), text);
-            }
-        }
-    }
-    let source = root().join("gorums-runtime/src");
-    let mut files = BTreeMap::new();
-    read(&source, &source, &mut files);
-    files
+    let prose = page.split("```").step_by(2);
+    prose
+        .flat_map(|text| text.split('`').skip(1).step_by(2))
+        .collect()
 }
 
 #[test]

@@ -243,7 +243,9 @@ fn is_for_tests_or_the_guide(attributes: &[Attribute]) -> bool {
             Meta::List(list) if list.path.is_ident("cfg") => list.tokens.to_string(),
             _ => return false,
         };
-        condition == "test" || condition.contains("\"_guide\"")
+        condition == "test"
+            || condition.starts_with("all (test ,")
+            || condition.contains("\"_guide\"")
     })
 }
 

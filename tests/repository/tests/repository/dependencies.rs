@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use quote::ToTokens;
 use syn::{Fields, ImplItem, Item, TraitItem, Type, Visibility};
 
-use crate::architecture::sources;
 use crate::module_graph::crate_modules::flatten;
 use crate::module_graph::references::paths;
+use crate::sources;
 
 /// Modules that are public, but not for users.
 const LEFT_OUT: [&str; 3] = ["hidden/bench.rs", "hidden/codegen.rs", "hidden/fuzz.rs"];
 
 /// Returns the runtime's third-party dependencies, spelled as in Rust paths.
 fn crates() -> BTreeSet<String> {
-    let manifest = include_str!("../../../gorums-runtime/Cargo.toml");
+    let manifest = include_str!("../../../../gorums-runtime/Cargo.toml");
     let (_, dependencies) = manifest.split_once("\n[dependencies]\n").expect("a table");
     let (dependencies, _) = dependencies.split_once("\n[").expect("another table");
     let names = dependencies
@@ -131,7 +131,7 @@ fn named() -> BTreeMap<String, String> {
 
 #[test]
 fn third_party_types_in_the_public_api_are_documented() {
-    let page = include_str!("../../../docs/dependencies.md");
+    let page = include_str!("../../../../docs/dependencies.md");
     let rows = page.lines().filter(|line| line.starts_with("| `"));
     let cells = rows.filter_map(|row| row.split('|').nth(1));
     let listed: BTreeSet<&str> = cells

@@ -4,11 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
-use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+use pulldown_cmark::{BrokenLink, Event, Options, Parser, Tag, TagEnd};
 
-fn root() -> PathBuf {
-    normalised(&Path::new(env!("CARGO_MANIFEST_DIR")).join(".."))
-}
+use crate::root;
 
 /// The path without `..`.
 fn normalised(path: &Path) -> PathBuf {
@@ -121,6 +119,25 @@ fn every_link_leads_to_a_file_and_a_heading() {
 }
 
 #[test]
+fn guide_needs_no_rustdoc_to_render() {
+    let mut texts = BTreeMap::new();
+    read(&root().join("gorums-runtime/guide"), &mut texts);
+    for (path, text) in &texts {
+        let undefined = |link: BrokenLink<'_>| {
+            panic!("{}: [{}] is not defined", path.display(), link.reference)
+        };
+        Parser::new_with_broken_link_callback(text, Options::ENABLE_TABLES, Some(undefined))
+            .for_each(drop);
+
+        let examples = text.split("```").filter(|part| part.starts_with("rust"));
+        let hidden = examples
+            .flat_map(str::lines)
+            .find(|line| line.trim_start().starts_with("# "));
+        assert_eq!(hidden, None, "{}: hidden doctest line", path.display());
+    }
+}
+
+#[test]
 fn every_proto_in_the_guide_is_part_of_its_service() {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let guide = root().join("gorums-runtime/guide");
@@ -142,7 +159,7 @@ fn every_proto_in_the_guide_is_part_of_its_service() {
 }
 
 #[test]
-fn the_page_on_options_has_all_method_options_and_cargo_features() {
+fn all_method_options_and_cargo_features_are_documented() {
     let read = |file: &str| fs::read_to_string(root().join(file)).expect("a file");
     let (page, proto) = (read("docs/options.md"), read("proto/gorums.proto"));
     let options = proto.lines().filter_map(|line| {
@@ -156,11 +173,16 @@ fn the_page_on_options_has_all_method_options_and_cargo_features() {
     let features = features
         .map(|(name, _)| name)
         .filter(|it| !it.starts_with('_'));
-    let names: Vec<&str> = options.chain(features).collect();
-    assert!(names.len() > 20, "{names:?}");
-    let missing: Vec<_> = names
-        .iter()
-        .filter(|name| !page.contains(&format!("`{name}`")))
+    let crate_docs = read("gorums-runtime/src/lib.rs");
+    let options = options.map(|name| (name, &page));
+    let names: Vec<_> = options
+        .chain(features.map(|name| (name, &crate_docs)))
         .collect();
-    assert!(missing.is_empty(), "not on the page: {missing:?}");
+    assert!(names.len() > 20, "{} names", names.len());
+    for (name, text) in names {
+        assert!(
+            text.contains(&format!("`{name}`")),
+            "{name} is not documented"
+        );
+    }
 }

@@ -6,7 +6,6 @@ mod cycles;
 pub(crate) mod references;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::sync::LazyLock;
 
 use crate_modules::CrateModules;
@@ -54,8 +53,7 @@ pub(crate) type Edges = BTreeMap<(String, String), BTreeSet<String>>;
 static RUNTIME: LazyLock<Edges> = LazyLock::new(|| imports("gorums-runtime/src", "lib.rs"));
 
 fn imports(source: &str, root: &str) -> Edges {
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    CrateModules::read(&repository.join(source), root).edges()
+    CrateModules::read(&crate::root().join(source), root).edges()
 }
 
 /// The folder that a file is in. A file at the crate's root is a folder of its own.
