@@ -464,9 +464,8 @@ impl ManagerBuilder {
     ///   anyway, because their connections still answer pings;
     /// * `keep_alive`, as often as the servers allow. Servers of this crate and of tonic allow any interval:
     ///   `keep_alive(Duration::from_secs(10), Duration::from_secs(5))` detects a vanished node within 15 s. Other servers
-    ///   close the connections of clients that ping too often (`too_many_pings`). Those in Go, C++ and Java allow a ping
-    ///   every five minutes while a call is in flight, and every two hours otherwise, unless they are configured to allow
-    ///   more (in Go with `keepalive.EnforcementPolicy{MinTime: 10 * time.Second, PermitWithoutStream: true}`).
+    ///   close the connections of clients that ping too often (`too_many_pings`). `docs/limits.md` in the repository
+    ///   lists settings for them.
     ///
     /// Pings are off by default because a plain gRPC client does not know what its servers allow.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {

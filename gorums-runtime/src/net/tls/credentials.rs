@@ -163,9 +163,7 @@ impl fmt::Debug for Credentials {
 /// # }
 /// ```
 ///
-/// To rotate the CA, first make all processes trust both CAs, then issue certificates from the new CA, and finally
-/// remove the old CA. Existing connections are not verified again; to end them, restart the processes or limit the
-/// connection age.
+/// `docs/identity.md` in the repository describes how to rotate the CA.
 #[derive(Clone, Debug)]
 pub struct RotatingCredentials(Arc<RwLock<Credentials>>);
 
