@@ -29,6 +29,10 @@ const OFFSETS: usize = 1024 * KIB;
 pub(crate) static POOL: LazyLock<Vec<u8>> = LazyLock::new(|| {
     let mut pool = vec![0; MAX_BYTES + OFFSETS];
     Rng::with_seed(0).fill(&mut pool);
+    // Zeros make the payloads compressible.
+    for chunk in pool.chunks_mut(64) {
+        chunk[..16].fill(0);
+    }
     pool
 });
 

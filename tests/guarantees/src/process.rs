@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::errors::NodeErrors;
 use gorums_runtime::server::{Clients, Groups, Router, StreamLimits};
+use gorums_runtime::tonic::codec::CompressionEncoding::Zstd;
 use gorums_runtime::{
     Backoff, Configuration, Manager, ManagerBuilder, NodeId, Server, System, Transport,
 };
@@ -261,6 +262,12 @@ impl Setup<'_> {
                 }
                 ready(world.network().connect(host, address))
             });
+        if self.world.has(Feature::SmallWindows) {
+            builder = builder.window_size(self.limit(16) << 16);
+        }
+        if self.world.has(Feature::Compression) {
+            builder = builder.send_compressed(Zstd).accept_compressed(Zstd);
+        }
         if self.world.has(Feature::PlainGrpc) {
             builder = builder.transport(Transport::Grpc);
         }
@@ -295,6 +302,9 @@ impl Setup<'_> {
             let age = Duration::from_millis(self.world.rng().u64(300..2000));
             server = server.configure(|server| server.max_connection_age(age));
         }
+        if scenario.has(Feature::SmallWindows) {
+            server = server.window_size(self.limit(16) << 16);
+        }
         server
     }
 
@@ -305,7 +315,7 @@ impl Setup<'_> {
             host: self.host,
             group,
         };
-        let mut router = Router::new().add_replica(if self.world.has(Feature::Groups) {
+        let mut service = if self.world.has(Feature::Groups) {
             let groups = Groups::<Replica>::new();
             for group in GROUPS {
                 groups.insert(group, replica(Some(group)));
@@ -313,7 +323,11 @@ impl Setup<'_> {
             SimReplicaServer::groups(&groups)
         } else {
             SimReplicaServer::new(replica(None))
-        });
+        };
+        if self.world.has(Feature::Compression) {
+            service = service.send_compressed(Zstd).accept_compressed(Zstd);
+        }
+        let mut router = Router::new().add_replica(service);
         if self.world.has(Feature::Interceptors) {
             router = router.intercept(PassThrough);
         }

@@ -70,6 +70,9 @@ features! {
     /// Callers read the responses that arrive after the quorum.
     Rest: 25,
     Retries: 25,
+    /// Flow control windows of 64 KiB to 1 MiB.
+    SmallWindows: 30,
+    Compression: 20,
 }
 
 impl Feature {
