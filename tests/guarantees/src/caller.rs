@@ -199,6 +199,9 @@ impl Caller {
             metadata.insert(CALL_KEY, self.id.into());
             options = options.with_metadata(metadata);
         }
+        if let Some(lane) = self.plan.lane {
+            options = options.with_lane(lane);
+        }
         if let Some(group) = self.plan.group {
             options = options.group(group);
         }

@@ -72,6 +72,7 @@ impl Kind {
 pub(crate) struct Plan {
     pub(crate) kind: Kind,
     pub(crate) group: Option<u64>,
+    pub(crate) lane: Option<&'static str>,
     /// The number of nodes whose replies decide the call.
     pub(crate) quorum: usize,
     pub(crate) requests: usize,
@@ -106,6 +107,7 @@ impl Plan {
         Self {
             kind: Kind::Quorum,
             group: scenario.has(Feature::Groups).then_some(GROUPS[0]),
+            lane: None,
             quorum: nodes,
             requests: 1,
             request_len: 8,
@@ -154,6 +156,11 @@ impl Plan {
         let mut plan = Self {
             kind,
             group: rng.choice(GROUPS).filter(|_| scenario.has(Feature::Groups)),
+            lane: if scenario.has(Feature::Lanes) {
+                [None, Some("a"), Some("b")][rng.usize(..3)]
+            } else {
+                None
+            },
             // A call that needs all nodes shows the failure of any.
             quorum: if rng.bool() {
                 nodes

@@ -285,6 +285,9 @@ impl Setup<'_> {
         if self.world.has(Feature::Interceptors) {
             builder = builder.intercept(PassThrough);
         }
+        if self.world.has(Feature::MaxLag) {
+            builder = builder.max_lag(Duration::from_millis(self.limit(500) as u64));
+        }
         if self.world.has(Feature::SmallLimits) {
             builder = builder
                 .queue_limit(self.limit(64), self.limit(1024) << 10)

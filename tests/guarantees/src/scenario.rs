@@ -73,6 +73,8 @@ features! {
     /// Flow control windows of 64 KiB to 1 MiB.
     SmallWindows: 30,
     Compression: 20,
+    Lanes: 30,
+    MaxLag: 15,
 }
 
 impl Feature {

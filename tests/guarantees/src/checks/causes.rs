@@ -64,6 +64,7 @@ impl Checker<'_> {
         may_be_cancelled
             || plan.hedge_after.is_some()
             || self.scenario.has(Feature::SmallLimits)
+            || (self.scenario.has(Feature::MaxLag) && !plan.kind.is_one_way())
             || self.is_duplicate(call, node)
             || self.exit(call.process).is_some_and(|exit| {
                 !self.is_orderly(exit) || exit.started <= call.ended() || call.is_reverse

@@ -113,7 +113,7 @@ impl Checker<'_> {
                 && call.plan.hedge_after.is_none()
                 && !matches!(call.plan.kind, Kind::Upload | Kind::Concurrent);
             if is_ordered
-                && let Some(previous) = latest.insert((call.process, node, process), id)
+                && let Some(previous) = latest.insert((call.process, call.plan.lane, node, process), id)
                 && previous > id
                 // A node that is removed and added again is a new node.
                 && !self.causes(call, node, self.history.calls[previous].started).any(|cause| cause == Cause::NodeRemoval)
