@@ -134,6 +134,10 @@ impl CrateModules {
     /// Resolves `path` in the module `at` to a crate-relative path. Returns `None` for external
     /// paths.
     fn absolute(&self, at: &ModulePath, path: &[String]) -> Option<ModulePath> {
+        // A lone `self` is a method's receiver, not the module.
+        if path == ["self"] {
+            return None;
+        }
         if let Some(path) = relative_to(at, path) {
             return Some(path);
         }
