@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::setup::Network;
+use super::cluster::Network;
 use crate::args::links::{Scenario, System};
 
 #[derive(Serialize)]

@@ -10,9 +10,7 @@ use tokio::time::{Instant, interval, sleep};
 use super::plan::{Outcome, Plan};
 use super::traffic::{KIB, Operation, closed_loop};
 use crate::error::Error;
-use crate::links::client::{Call, Client};
-use crate::links::host::Host;
-use crate::links::setup::{LinkSpec, Setup, Tuning};
+use crate::links::cluster::{Call, Client, Host, LinkSpec, Setup, Tuning};
 
 const TIMEOUT: Duration = Duration::from_secs(1);
 

@@ -9,10 +9,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::plan::{Outcome, Plan};
 use crate::error::Error;
-use crate::links::client::{Call, Client};
-use crate::links::host::Host;
-use crate::links::proto::Work;
-use crate::links::setup::{LinkSpec, Setup, Tuning};
+use crate::links::cluster::{Call, Client, Host, LinkSpec, Setup, Tuning, Work};
 
 /// The rows of the load scenario, as multiples of the capacity.
 pub(crate) const OFFERED_LOADS: [f64; 10] = [0.1, 0.5, 0.8, 0.9, 1.0, 1.1, 1.2, 1.5, 2.0, 3.0];

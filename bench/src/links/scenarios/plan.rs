@@ -6,7 +6,7 @@ use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 
 use crate::error::Error;
-use crate::links::setup::{Setup, Tuning};
+use crate::links::cluster::{Setup, Tuning};
 
 /// The time after which a case counts as failed.
 const TIME_LIMIT: Duration = Duration::from_secs(300);
@@ -14,7 +14,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(300);
 /// A measured value, `None` if the system did not complete the case, or an error in setting it up.
 pub(crate) type Outcome = Result<Option<f64>, Error>;
 
-pub(in crate::links) struct Plan {
+pub(crate) struct Plan {
     /// The measured quantity and its unit.
     pub(crate) title: &'static str,
     pub(crate) tuning: Option<Tuning>,
@@ -22,7 +22,7 @@ pub(in crate::links) struct Plan {
 }
 
 /// One row of a scenario's table.
-pub(in crate::links) struct Case {
+pub(crate) struct Case {
     pub(crate) name: String,
     pub(crate) measure: Box<dyn Fn(Setup) -> LocalBoxFuture<'static, Outcome>>,
 }

@@ -7,7 +7,7 @@ use futures::Stream;
 use futures::channel::mpsc;
 use tokio::time::{Instant, sleep};
 
-use crate::links::client::{Call, Client};
+use crate::links::cluster::{Call, Client};
 
 pub(super) const KIB: usize = 1 << 10;
 pub(super) const MIB: usize = 1 << 20;

@@ -8,9 +8,7 @@ use tokio::time::sleep;
 
 use super::plan::{Outcome, Plan};
 use super::traffic::{KIB, MIB, Operation, closed_loop, latency};
-use crate::links::client::{Call, Client};
-use crate::links::host::Host;
-use crate::links::setup::{LinkSpec, Setup, Tuning};
+use crate::links::cluster::{Call, Client, Host, LinkSpec, Setup, Tuning};
 
 pub(super) fn bandwidth() -> Plan {
     let mut plan = Plan::new(

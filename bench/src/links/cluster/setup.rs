@@ -11,15 +11,15 @@ use crate::error::Error;
 
 /// The system under test, and the network that it runs on.
 #[derive(Clone, Copy)]
-pub(super) struct Setup {
-    pub(super) network: Network,
-    pub(super) system: System,
-    pub(super) tuning: Option<Tuning>,
+pub(crate) struct Setup {
+    pub(crate) network: Network,
+    pub(crate) system: System,
+    pub(crate) tuning: Option<Tuning>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Network {
+pub(crate) enum Network {
     /// In-memory links on a paused clock, where computation takes no time.
     Simulated,
     /// Loopback TCP through a proxy, in real time.
@@ -27,7 +27,7 @@ pub(super) enum Network {
 }
 
 impl Network {
-    pub(super) fn runtime(self) -> Result<Runtime, Error> {
+    pub(crate) fn runtime(self) -> Result<Runtime, Error> {
         let runtime = match self {
             Self::Simulated => Builder::new_current_thread()
                 .enable_time()
@@ -41,7 +41,7 @@ impl Network {
 
 /// The one option in which a tuned system differs from the defaults.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Tuning {
+pub(crate) enum Tuning {
     BulkLane,
     MaxLag(Duration),
     AdmissionControl,
@@ -59,13 +59,13 @@ impl fmt::Display for Tuning {
 
 /// The rate and delay of each direction of the link to one replica.
 #[derive(Clone, Copy)]
-pub(super) struct LinkSpec {
-    pub(super) bits_per_second: u64,
-    pub(super) one_way: Duration,
+pub(crate) struct LinkSpec {
+    pub(crate) bits_per_second: u64,
+    pub(crate) one_way: Duration,
 }
 
 impl LinkSpec {
-    pub(super) fn new(megabits_per_second: f64, round_trip_ms: u64) -> Self {
+    pub(crate) fn new(megabits_per_second: f64, round_trip_ms: u64) -> Self {
         Self {
             bits_per_second: (megabits_per_second * 1e6) as u64,
             one_way: Duration::from_millis(round_trip_ms) / 2,
@@ -73,12 +73,12 @@ impl LinkSpec {
     }
 
     /// Returns the time for which `bytes` occupy the link.
-    pub(super) fn time_for(self, bytes: usize) -> Duration {
+    pub(crate) fn time_for(self, bytes: usize) -> Duration {
         Duration::from_secs_f64(bytes as f64 * 8.0 / self.bits_per_second as f64)
     }
 
     /// Returns the bytes that the link carries in `time`.
-    pub(super) fn bytes_in(self, time: Duration) -> usize {
+    pub(crate) fn bytes_in(self, time: Duration) -> usize {
         (self.bits_per_second as f64 / 8.0 * time.as_secs_f64()) as usize
     }
 }

@@ -24,23 +24,23 @@ use crate::error::Error;
 
 /// The description of a call. The default is an empty call to the concurrent method.
 #[derive(Clone, Default)]
-pub(super) struct Call {
-    pub(super) work: Work,
-    pub(super) timeout: Option<Duration>,
-    pub(super) lane: Option<&'static str>,
+pub(crate) struct Call {
+    pub(crate) work: Work,
+    pub(crate) timeout: Option<Duration>,
+    pub(crate) lane: Option<&'static str>,
     /// Selects the ordered method. Only node streams order calls.
-    pub(super) ordered: bool,
+    pub(crate) ordered: bool,
 }
 
 #[derive(Clone)]
-pub(super) enum Client {
+pub(crate) enum Client {
     Gorums(Arc<StoreConfiguration>),
     Tonic(Arc<[PlainStoreClient<Channel>]>),
 }
 
 impl Client {
     /// Connects to `hosts` and makes one call, so that measurements exclude the handshakes.
-    pub(super) async fn connect(setup: Setup, hosts: &[Host]) -> Result<Self, Error> {
+    pub(crate) async fn connect(setup: Setup, hosts: &[Host]) -> Result<Self, Error> {
         let client = match setup.system.transport() {
             Some(transport) => Self::connect_gorums(setup, transport, hosts).await?,
             None => Self::connect_tonic(setup, hosts).await?,
@@ -96,7 +96,7 @@ impl Client {
     }
 
     /// Calls all replicas and waits for a majority.
-    pub(super) async fn call(&self, call: &Call) -> Result<(), String> {
+    pub(crate) async fn call(&self, call: &Call) -> Result<(), String> {
         match self {
             Self::Gorums(store) => call_gorums(store, call).await,
             Self::Tonic(clients) => {

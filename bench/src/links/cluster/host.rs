@@ -16,10 +16,10 @@ use super::replica::{gorums_server, tonic_server};
 use super::setup::{LinkSpec, Network, Setup};
 use crate::error::Error;
 
-pub(super) struct Host {
+pub(crate) struct Host {
     /// The address that clients dial. On the simulated network it only identifies the host.
-    pub(super) address: SocketAddr,
-    pub(super) port: Arc<SimulatedPort>,
+    pub(crate) address: SocketAddr,
+    pub(crate) port: Arc<SimulatedPort>,
     setup: Setup,
     link: LinkSpec,
     /// The server and its proxy. Their errors appear as failed calls.
@@ -28,7 +28,7 @@ pub(super) struct Host {
 
 impl Host {
     /// Starts one host behind each link.
-    pub(super) async fn start_all(setup: Setup, links: [LinkSpec; 3]) -> Result<Vec<Self>, Error> {
+    pub(crate) async fn start_all(setup: Setup, links: [LinkSpec; 3]) -> Result<Vec<Self>, Error> {
         let mut hosts = Vec::new();
         for (number, link) in (1..).zip(links) {
             let mut host = Self {
@@ -45,7 +45,7 @@ impl Host {
     }
 
     /// Starts the server. Over TCP, this changes the host's address.
-    pub(super) async fn start(&mut self) -> Result<(), Error> {
+    pub(crate) async fn start(&mut self) -> Result<(), Error> {
         match self.setup.network {
             Network::Simulated => self.serve_simulated(),
             Network::Tcp => {
@@ -59,7 +59,7 @@ impl Host {
     }
 
     /// Breaks all connections and refuses new ones.
-    pub(super) async fn crash(&mut self) {
+    pub(crate) async fn crash(&mut self) {
         self.tasks.shutdown().await;
         self.port.link.reset();
     }
@@ -94,7 +94,7 @@ impl Host {
 }
 
 /// A port at the far end of a simulated link.
-pub(super) struct SimulatedPort {
+pub(crate) struct SimulatedPort {
     link: Link,
     listener: Mutex<Option<mpsc::UnboundedSender<io::Result<Socket>>>>,
 }
@@ -116,7 +116,7 @@ impl SimulatedPort {
         incoming
     }
 
-    pub(super) fn connect(&self) -> io::Result<Socket> {
+    pub(crate) fn connect(&self) -> io::Result<Socket> {
         let (client, server) = self.link.connect();
         let listener = self.listener.lock().unwrap_or_else(PoisonError::into_inner);
         match &*listener {
