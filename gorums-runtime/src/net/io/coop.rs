@@ -1,5 +1,6 @@
 //! Makes busy connections yield, by charging their bytes to tokio's cooperative budget.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
@@ -8,13 +9,16 @@ use http::Extensions;
 use tokio::task::coop::poll_proceed;
 
 /// The bytes that cost one unit of tokio's cooperative budget. A task has 128 units per poll.
-const BYTES_PER_UNIT: usize = 1024;
+const BYTES_PER_UNIT: usize = 2048;
 
 /// The bytes per unit during a bulk transfer. Always using this value would cost 64 KiB calls an eighth of their
 /// throughput, and a lower one barely helps concurrent calls.
-const BULK_BYTES_PER_UNIT: usize = BYTES_PER_UNIT / 2;
+const BULK_BYTES_PER_UNIT: usize = 512;
 
-/// A connection's I/O budget: its task yields after 128 KiB, or 64 KiB during a bulk transfer. Clones share the state.
+/// The units that reads may use in one poll of the task.
+const MAX_READ_UNITS: usize = 64;
+
+/// A connection's I/O budget: its task yields after 256 KiB, or 64 KiB during a bulk transfer. Clones share the state.
 ///
 /// tokio itself counts only reads and writes, regardless of their size.
 #[derive(Clone, Debug, Default)]
@@ -34,17 +38,64 @@ impl IoBudget {
     }
 
     /// Charges transferred bytes to the current task's budget.
+    #[inline]
     pub(crate) fn charge(&self, cx: &mut Context<'_>, bytes: usize) {
-        let bytes_per_unit = match self.bulk_transfers.load(Ordering::Relaxed) {
-            0 => BYTES_PER_UNIT,
-            _ => BULK_BYTES_PER_UNIT,
-        };
-        for _ in 0..bytes / bytes_per_unit {
-            match poll_proceed(cx) {
-                Poll::Ready(budget) => budget.made_progress(),
-                // The budget is exhausted, so the next I/O operation yields.
-                Poll::Pending => return,
-            }
+        consume(cx, self.units(bytes));
+    }
+
+    #[inline]
+    fn units(&self, bytes: usize) -> usize {
+        match self.bulk_transfers.load(Ordering::Relaxed) {
+            0 => bytes / BYTES_PER_UNIT,
+            _ => bytes / BULK_BYTES_PER_UNIT,
+        }
+    }
+}
+
+/// Limits consecutive reads to half of the task's budget.
+///
+/// h2 0.4 reads until the socket returns `Pending`, and only then writes. If reads could exhaust the budget, no reply
+/// would leave while requests keep arriving.
+#[derive(Debug, Default)]
+pub(super) struct ReadShare {
+    used_units: usize,
+}
+
+impl ReadShare {
+    /// Yields once if the share is used up.
+    #[inline]
+    pub(super) fn poll_proceed(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if self.used_units < MAX_READ_UNITS {
+            return Poll::Ready(());
+        }
+        self.reset();
+        pin!(tokio::task::yield_now()).poll(cx)
+    }
+
+    /// Charges a read that [`poll_proceed`](Self::poll_proceed) has allowed.
+    #[inline]
+    pub(super) fn charge(&mut self, budget: &IoBudget, cx: &mut Context<'_>, bytes: usize) {
+        let units = budget.units(bytes).min(MAX_READ_UNITS - self.used_units);
+        consume(cx, units);
+        // tokio has charged one unit for the read itself.
+        self.used_units += units + 1;
+    }
+
+    /// Restores the full share, once reading has paused.
+    #[inline]
+    pub(super) fn reset(&mut self) {
+        self.used_units = 0;
+    }
+}
+
+/// Takes `units` from the current task's budget.
+#[inline]
+fn consume(cx: &mut Context<'_>, units: usize) {
+    for _ in 0..units {
+        match poll_proceed(cx) {
+            Poll::Ready(budget) => budget.made_progress(),
+            // The budget is exhausted, so the next I/O operation yields.
+            Poll::Pending => return,
         }
     }
 }
@@ -93,7 +144,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn budget_is_halved_during_bulk_transfers() {
+    async fn budget_shrinks_during_bulk_transfers() {
         let budget = IoBudget::default();
         let bytes = 100 * BYTES_PER_UNIT;
         let requests = [(); 2].map(|()| {

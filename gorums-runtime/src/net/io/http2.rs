@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::task::coop::has_budget_remaining;
 
-use super::coop::IoBudget;
+use super::coop::{IoBudget, ReadShare};
 use super::frames::FrameScanner;
 use super::keepalive::{Heartbeat, KeepAlive, Watchdog};
 use super::{BoxedConnection, Connection};
@@ -17,6 +17,7 @@ use crate::rpc::Side;
 pub(crate) struct Http2Io {
     connection: BoxedConnection,
     budget: IoBudget,
+    read_share: ReadShare,
     input: FrameScanner,
     output: FrameScanner,
     /// Whether the last write, and the last flush, found the socket's buffer full. They differ with TLS, which buffers.
@@ -45,6 +46,7 @@ impl Http2Io {
         Self {
             connection,
             budget: IoBudget::default(),
+            read_share: ReadShare::default(),
             input,
             output,
             is_blocked: [false; 2],
@@ -112,22 +114,25 @@ impl Http2Io {
 impl AsyncRead for Http2Io {
     #[inline]
     fn poll_read(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        let this = self.get_mut();
+        ready!(this.read_share.poll_proceed(cx));
         let before = buffer.filled().len();
-        if self.connection.as_mut().poll_read(cx, buffer)?.is_pending() {
-            self.check_alive(cx)?;
+        if this.connection.as_mut().poll_read(cx, buffer)?.is_pending() {
+            this.read_share.reset();
+            this.check_alive(cx)?;
             return Poll::Pending;
         }
         let bytes = &buffer.filled()[before..];
-        self.budget.charge(cx, bytes.len());
-        self.input.scan(bytes);
+        this.read_share.charge(&this.budget, cx, bytes.len());
+        this.input.scan(bytes);
         // An unsolicited acknowledgement must not answer a later ping.
-        self.input.ping_acks = self.input.ping_acks.min(self.output.pings);
-        self.heartbeat.record_read(bytes.len());
-        self.record_progress();
+        this.input.ping_acks = this.input.ping_acks.min(this.output.pings);
+        this.heartbeat.record_read(bytes.len());
+        this.record_progress();
         Poll::Ready(Ok(()))
     }
 }
@@ -179,5 +184,38 @@ impl AsyncWrite for Http2Io {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.poll_output(cx, Output::Flush, |io, cx| io.poll_shutdown(cx))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::poll;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
+    use tokio::task::yield_now;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn continuous_input_does_not_starve_writes() {
+        const INPUT_BYTES: usize = 1 << 20;
+        for read_bytes in [100, 8 << 10, 512 << 10] {
+            let (near, mut far) = duplex(INPUT_BYTES);
+            far.write_all(&vec![0xff; INPUT_BYTES])
+                .await
+                .expect("it fits");
+            let mut io = Http2Io::new(Box::pin(near), Side::Client, None);
+            let mut buffer = vec![0; read_bytes];
+            let mut received = 0;
+            // Like h2, read until `Pending` and then write.
+            while received < INPUT_BYTES {
+                yield_now().await;
+                let before = received;
+                while let Poll::Ready(read) = poll!(Box::pin(io.read(&mut buffer))) {
+                    received += read.expect("the pipe is open");
+                }
+                assert!((1..INPUT_BYTES).contains(&(received - before)));
+                assert!(poll!(Box::pin(io.write(&[0]))).is_ready(), "{read_bytes}");
+            }
+        }
     }
 }
