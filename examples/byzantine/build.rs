@@ -1,4 +1,4 @@
-//! Generates the code of `proto/byzantine.proto`.
+//! Generates code from `proto/byzantine.proto`.
 
 fn main() -> Result<(), gorums_build::Error> {
     gorums_build::compile_protos("proto/byzantine.proto")

@@ -1,4 +1,4 @@
-//! Generates the code of `proto/raft.proto` and `proto/store.proto`.
+//! Generates code from `proto/raft.proto` and `proto/store.proto`.
 
 fn main() -> Result<(), gorums_build::Error> {
     gorums_build::compile_protos("proto/raft.proto")?;

@@ -34,18 +34,18 @@ pub struct Client {
     id: u64,
     replicas: RegistersConfiguration,
     quorums: ReadWrite<NodeId>,
-    /// The greatest number of a tag that this client has made. Writes under way have different ones.
+    /// The highest tag number this client has issued. Keeps the tags of concurrent writes distinct.
     last_number: AtomicU64,
     flaw: Option<Flaw>,
 }
 
-/// Why a read or a write fails.
+/// An error from a read or a write.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// There was no quorum in time. A write may take effect all the same, now or later.
+    /// No quorum replied in time. A write may still take effect, now or later.
     #[error(transparent)]
     Call(#[from] QuorumCallError),
-    /// The greatest tag that there can be is in use.
+    /// The maximum tag is already in use.
     #[error("the register {key:?} can no longer be written: its tag has reached the maximum")]
     NoGreaterTag {
         /// The register.
@@ -54,7 +54,7 @@ pub enum ClientError {
 }
 
 impl Client {
-    /// A client with an id that no other client has or had, of all replicas.
+    /// Creates a client of all replicas. No other client, past or present, may have the same `id`.
     pub fn new(id: u64, replicas: RegistersConfiguration, quorums: ReadWrite<NodeId>) -> Self {
         Self {
             id,
@@ -65,12 +65,12 @@ impl Client {
         }
     }
 
-    /// A client that makes a mistake, for tests.
+    /// Injects a protocol bug, for tests.
     pub fn with_flaw(self, flaw: Option<Flaw>) -> Self {
         Self { flaw, ..self }
     }
 
-    /// The quorums of the two phases.
+    /// Returns the quorums of the two phases.
     pub fn quorums(&self) -> &ReadWrite<NodeId> {
         &self.quorums
     }
@@ -128,7 +128,7 @@ impl Client {
         Ok(())
     }
 
-    /// Phase 1: what a read quorum has.
+    /// Phase 1: queries a read quorum.
     async fn query(&self, key: &str) -> Result<Replies<Stored>, QuorumCallError> {
         let query = self.replicas.query(QueryRequest {
             key: key.to_owned(),
@@ -142,7 +142,7 @@ impl Client {
         }
     }
 
-    /// Phase 2: gives a value to a write quorum.
+    /// Phase 2: stores a value at a write quorum.
     async fn store(&self, key: &str, stored: Stored) -> Result<(), QuorumCallError> {
         let request = StoreRequest {
             key: key.to_owned(),
@@ -153,8 +153,7 @@ impl Client {
         Ok(())
     }
 
-    /// A number for a tag that is greater than `seen`, and than those of this client's other writes. `None` if there is
-    /// none.
+    /// Returns a tag number above `seen` and above those of this client's other writes, or `None` on overflow.
     fn number_after(&self, seen: u64) -> Option<u64> {
         let next = |last: u64| last.max(seen).checked_add(1);
         let last = self
@@ -164,7 +163,7 @@ impl Client {
     }
 }
 
-/// The value with the greatest tag, and the replicas that have it.
+/// Returns the value with the greatest tag, and the replicas that have it.
 fn newest(replies: &Replies<Stored>) -> (Stored, Vec<NodeId>) {
     let newest = replies.messages().max_by_key(|stored| stored.order());
     let newest = newest.cloned().unwrap_or_default();
@@ -189,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_value_has_the_greatest_number_and_then_the_greatest_writer() {
+    fn newest_orders_by_number_then_writer() {
         let values = [
             stored(2, 1, "b"),
             stored(1, 9, "a"),

@@ -1,13 +1,13 @@
-//! Mistakes that tests make on purpose.
+//! Protocol bugs that tests can inject.
 
-/// A rule of the protocol that is not kept. It shows in tests that the checks would find the mistake.
+/// A deliberate protocol violation. Tests inject it to show that their checks detect it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
-    /// Reads return without storing what they return.
+    /// Reads skip the write-back phase.
     NoWriteBack,
-    /// Phase 1 asks one replica less than a majority.
+    /// Phase 1 queries one replica fewer than a majority.
     SmallQuorum,
-    /// Writers do not query: they count their own writes.
+    /// Writers skip the query phase and number their writes locally.
     NoQuery,
     /// Replicas replace a value by one with a smaller tag.
     AnyTag,

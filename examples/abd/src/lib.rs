@@ -7,22 +7,21 @@
 //! | read | query a read quorum, take the value with the greatest tag | store it at a write quorum, unless one has it already |
 //! | write | query a read quorum, make a tag that is greater than all | store the value with this tag at a write quorum |
 //!
-//! Each read quorum has a replica in common with each write quorum, so phase 1 sees every operation that had returned
-//! before. The write-back of reads is what makes the register atomic: without it, one read may return a new value, and a
-//! later one an old value.
+//! Every read quorum intersects every write quorum, so phase 1 observes every completed operation. The write-back makes
+//! the register atomic: without it, one read could return a new value and a later read an old one.
 //!
 //! The papers:
 //!
-//! * Attiya, Bar-Noy, Dolev: Sharing Memory Robustly in Message-Passing Systems. JACM 42(1), 1995. One writer, majorities;
-//!   sections 3 and 4. Its bounded labels (section 5) are not here: tags are numbers of 64 bits.
+//! * Attiya, Bar-Noy, Dolev: Sharing Memory Robustly in Message-Passing Systems. JACM 42(1), 1995. One writer,
+//!   majorities; sections 3 and 4. Its bounded labels (section 5) are not implemented: tag numbers have 64 bits.
 //! * Lynch, Shvartsman: Robust emulation of shared memory using dynamic quorum-acknowledged broadcasts. FTCS 1997. Many
 //!   writers, and any quorum system: the query phase of writes, and tags of a number and a writer.
 //!
 //! Deviations:
 //!
-//! * A read that finds the greatest tag at a whole write quorum leaves its phase 2 out.
-//! * Replicas may crash and come back: a value is on disk before it is acknowledged, and before it is shown to a reader.
-//! * There are many registers, by key. They do not depend on each other.
+//! * A read that finds the greatest tag at a whole write quorum skips phase 2.
+//! * Replicas may crash and recover: a value is durable before it is acknowledged or returned to a reader.
+//! * There are many independent registers, addressed by key.
 //!
 //! To read the code, begin with [`Client`], then see [`Replica`].
 

@@ -11,7 +11,7 @@ use gorums_runtime::{CallOptions, Manager};
 use harness::prompt::{self, Answering, Called, CommandError, PromptError};
 use tokio::runtime::Runtime;
 
-/// The commands and what they do.
+/// The commands and their help texts.
 const COMMANDS: [(&str, &str); 4] = [
     ("read KEY", "print the value of a register"),
     (
@@ -22,7 +22,7 @@ const COMMANDS: [(&str, &str); 4] = [
     ("help", "print this list"),
 ];
 
-/// Why a command fails.
+/// An error from a prompt command.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error(transparent)]
@@ -52,7 +52,7 @@ pub(crate) fn run(
     let quorums = ReadWrite::of_writes(replicas.majority());
     let options = CallOptions::new().with_timeout(timeout);
     let replicas = RegistersConfiguration::new(replicas).with_options(options);
-    // Clients with the same id would make the same tags. Of 2^64 ids, two are not drawn alike by chance.
+    // Clients that share an id would issue equal tags. Random 64-bit ids make a collision negligible.
     let client = Client::new(fastrand::u64(..), replicas, quorums);
     let welcome = format!("{} replicas", manager.configuration().size());
     let called = Called::new(manager, "replica");

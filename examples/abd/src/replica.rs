@@ -1,4 +1,4 @@
-//! A replica: keys to values with tags, on disk.
+//! A replica: a durable map from keys to tagged values.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -18,36 +18,36 @@ use crate::proto::{QueryRequest, StoreRequest, StoreResponse, Stored};
 #[derive(Debug)]
 pub struct Replica {
     registers: Mutex<HashMap<String, Register>>,
-    /// What a register is that was never written.
+    /// The state of a register that was never written.
     empty: Register,
     disk: Disk,
     flaw: Option<Flaw>,
 }
 
-/// What a replica has for one key.
+/// A replica's state for one key.
 #[derive(Clone, Debug)]
 struct Register {
     stored: Stored,
-    /// Ready when the value is on disk.
+    /// Resolves when the value is durable.
     durable: Shared<Durable>,
 }
 
-/// Why a replica cannot begin with what is on its disk.
+/// An error restoring a replica from disk.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplicaError {
     /// The disk cannot be read.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// A key is not text.
+    /// A key is not valid UTF-8.
     #[error("a stored key is not UTF-8: {0}")]
     Key(#[from] std::string::FromUtf8Error),
-    /// A value is not one that a replica has written.
+    /// A stored value cannot be decoded.
     #[error("cannot decode a stored value: {0}")]
     Value(#[from] DecodeError),
 }
 
 impl Replica {
-    /// A replica that goes on with what is on its disk.
+    /// Restores a replica from its durable state.
     ///
     /// # Errors
     ///
@@ -72,12 +72,12 @@ impl Replica {
         })
     }
 
-    /// A replica that makes a mistake, for tests.
+    /// Injects a protocol bug, for tests.
     pub fn with_flaw(self, flaw: Option<Flaw>) -> Self {
         Self { flaw, ..self }
     }
 
-    /// Keeps the value of the request, unless the replica has one with a greater tag. Returns what the replica has now.
+    /// Stores the request's value unless the replica has a greater tag. Returns the resulting state.
     fn keep(&self, request: StoreRequest) -> Register {
         let stored = request.stored.unwrap_or_default();
         let mut registers = self.lock();
@@ -93,7 +93,7 @@ impl Replica {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<String, Register>> {
-        // No panic leaves the map half changed.
+        // A panic cannot leave the map inconsistent.
         let locked = self.registers.lock();
         locked.unwrap_or_else(PoisonError::into_inner)
     }
@@ -122,7 +122,7 @@ impl RegistersReplica for Replica {
     async fn store(&self, ctx: &Context, request: StoreRequest) -> Result<StoreResponse, Status> {
         let register = self.keep(request);
         if self.flaw != Some(Flaw::AckBeforeDisk) {
-            // Later requests may be on disk together with this one.
+            // Let later requests share a disk commit with this one.
             ctx.release();
             register.durable().await?;
         }
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn values_in_any_order_and_twice_leave_the_one_with_the_greatest_tag() {
+    async fn greatest_tag_wins_despite_reordering_and_duplicates() {
         for seed in 0..200 {
             let mut rng = fastrand::Rng::with_seed(seed);
             let mut stores: Vec<_> = (0..8).map(|at| store(at / 2, at % 2)).collect();
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_disk_that_no_replica_has_written_is_refused() {
+    async fn invalid_disk_contents_are_rejected() {
         let disk = Disk::in_memory();
         let written = disk.commit(Batch::new().put("k", "no message"));
         written.await.expect("it is written");

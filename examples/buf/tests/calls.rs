@@ -1,4 +1,4 @@
-//! Quorum calls, replicas and tonic's clients fit together in each variant.
+//! Quorum calls, replicas and tonic's clients interoperate in each variant.
 
 /// Tests of the variant in a module of this crate.
 macro_rules! variant {
@@ -61,7 +61,7 @@ macro_rules! variant {
             }
 
             #[tokio::test]
-            async fn what_is_written_is_read_and_watched() {
+            async fn written_value_is_read_and_watched() {
                 let mut servers = Vec::new();
                 for _ in 0..3 {
                     let server = Server::new(RegisterServiceReplicaServer::new(Replica::default()));

@@ -1,4 +1,4 @@
-//! Pins what protoc-gen-rust-gorums writes for each `buf.gen.yaml`, by the request that buf sends.
+//! Golden tests of protoc-gen-rust-gorums for each `buf.gen.yaml`, using the request that buf sends.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,8 +13,8 @@ use protoc_gen_gorums_rs::{GORUMS_PROTO, respond, split_descriptor_set};
 
 const PROTOS: [&str; 2] = ["register/v1/register.proto", "types/v1/version.proto"];
 
-/// A `google.protobuf.compiler.CodeGeneratorRequest` without a version of protoc. Its own type would lose the options of
-/// methods.
+/// A `google.protobuf.compiler.CodeGeneratorRequest` without a compiler version. The standard type would drop method
+/// options.
 #[derive(Message)]
 struct Request {
     #[prost(string, repeated, tag = "1")]
@@ -29,7 +29,7 @@ fn example() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).to_path_buf()
 }
 
-/// The options of the plugin in the variant's `buf.gen.yaml`, as buf passes them.
+/// Returns the options of the plugin in the variant's `buf.gen.yaml`, as buf passes them.
 fn options(variant: &str) -> String {
     let file = example().join(variant).join("buf.gen.yaml");
     let text = fs::read_to_string(file).expect("a buf.gen.yaml");
@@ -43,7 +43,7 @@ fn options(variant: &str) -> String {
     options.collect::<Vec<_>>().join(",")
 }
 
-/// What the plugin writes with the options of the variant.
+/// Returns the plugin's output for the variant's options.
 fn generated(variant: &str) -> Vec<File> {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let set = directory.path().join("set.bin");
@@ -72,14 +72,14 @@ fn generated(variant: &str) -> Vec<File> {
     response.file
 }
 
-/// Compares the files of the plugin with those that are checked in, and looks for its insertions in the files of the other
-/// plugins, which are read.
+/// Compares the plugin's files with the checked-in ones, and checks that the other plugins' files contain its
+/// insertions.
 fn pin(variant: &str, files: &[&str], insertions: &[(&str, &str)]) {
     println!("if this fails, generate the code again, as docs/code-generation.md shows");
     let (mut inserted, own): (Vec<_>, Vec<_>) = generated(variant)
         .into_iter()
         .partition(|file| file.insertion_point.is_some());
-    // With these buf finds out whether it has dropped a file.
+    // buf uses the empty insertions to detect a dropped file.
     inserted.retain(|file| !file.content().is_empty());
     let names: Vec<_> = own.iter().map(File::name).collect();
     assert_eq!(names, files);
@@ -132,7 +132,7 @@ fn beside_tonic() {
 }
 
 #[test]
-fn gorums_proto_is_that_of_the_plugin() {
+fn gorums_proto_matches_the_plugins_copy() {
     let path = example().join("include/gorums.proto");
     expect_file![path].assert_eq(GORUMS_PROTO);
 }

@@ -42,7 +42,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// The options of reads and writes.
+    /// Returns the options of reads and writes.
     pub(crate) fn call_options(&self) -> CallOptions {
         CallOptions::new().with_timeout(Duration::from_millis(self.timeout))
     }

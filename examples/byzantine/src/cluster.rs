@@ -15,8 +15,8 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the replicas of `args` on free ports, and connects to them. `replica` makes each of them, and is told
-    /// whether it lies: the first ones do.
+    /// Starts the replicas on free ports and connects to them. `replica` builds each one, and its argument says whether
+    /// that replica is Byzantine. The Byzantine replicas come first.
     pub(crate) async fn start<R: Into<Router>>(
         args: &Args,
         replica: impl Fn(bool) -> Result<R, Error>,
@@ -35,7 +35,7 @@ impl Cluster {
         })
     }
 
-    /// The replicas' ids.
+    /// Returns the replicas' ids.
     pub(crate) fn node_ids(&self) -> Vec<NodeId> {
         self.configuration.node_ids().collect()
     }

@@ -1,7 +1,7 @@
-//! The quorum functions of signed states: a dissemination system.
+//! Quorum functions for signed states: a dissemination quorum system.
 //!
-//! A liar cannot forge a state, only hide the newest one. So it suffices that a read and the last write have an honest
-//! replica in common.
+//! A Byzantine replica can hide the newest state but cannot forge one. It therefore suffices that the quorums of a read
+//! and of the last write share a correct replica.
 //!
 //! The paper: Malkhi, Reiter: Byzantine quorum systems. Distributed Computing 11(4), 1998.
 
@@ -16,13 +16,13 @@ use crate::signing::Verifier;
 /// Decides with the quorums of a dissemination system.
 #[derive(Debug)]
 pub(crate) struct Dissemination {
-    /// The replicas, which store what the writer of `verifier` signed.
+    /// The quorums of the replicas, which store only states that `verifier` accepts.
     pub(crate) tolerant: Tolerant,
     pub(crate) verifier: Verifier,
 }
 
 impl RegisterQuorumSpec for Dissemination {
-    /// The newest state of a quorum whose states are all verified.
+    /// Returns the newest state of a quorum whose states are all verified.
     fn read_qf(&self, replies: &mut Replies<SignedState>) -> Option<State> {
         // Earlier replies were verified when they arrived.
         let (_, latest) = replies.latest()?;
@@ -37,7 +37,7 @@ impl RegisterQuorumSpec for Dissemination {
         states.max_by_key(|state| state.timestamp)
     }
 
-    /// An acknowledgement, once a quorum has acknowledged this write.
+    /// Returns an acknowledgement, once a quorum has acknowledged this write.
     fn write_qf(
         &self,
         request: &SignedState,
@@ -78,7 +78,7 @@ mod tests {
         }
     }
 
-    /// The result of a read when replicas give these answers in turn, and the number of answers that it took.
+    /// Feeds `answers` to a read in order. Returns its result and the number of replies it needed.
     fn read(replicas: u32, answers: &[Reply]) -> Option<(usize, State)> {
         let writer = Writer::new().expect("a key");
         let other = Writer::new().expect("a key");
@@ -104,7 +104,7 @@ mod tests {
         })
     }
 
-    /// Whether a write of timestamp 3 is decided when replicas acknowledge these timestamps.
+    /// Returns whether a write of timestamp 3 is decided when replicas acknowledge these timestamps.
     fn write(replicas: u32, acknowledged: &[i64]) -> bool {
         let writer = Writer::new().expect("a key");
         let quorums = dissemination(replicas, writer.verifier());
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_waits_for_more_replies_than_half_of_n_and_f() {
+    fn read_waits_for_a_dissemination_quorum() {
         let undecided: [&[Reply]; 4] = [
             &[],
             &[Honest(1)],
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn replies_that_are_not_verified_are_neither_returned_nor_counted() {
+    fn unverified_replies_are_ignored() {
         for lie in [Forged(42), Altered(42), Nonsense] {
             let answers = [lie, Honest(1), Honest(2), Unwritten];
             assert_eq!(read(4, &answers), Some((4, state(2))), "{lie:?}");

@@ -1,17 +1,17 @@
-//! Why the program fails.
+//! Error types.
 
 use std::io;
 
 use gorums_runtime::errors::{ManagerError, QuorumCallError, ServerError};
 use gorums_runtime::quorum::QuorumError;
 
-/// Why the program fails.
+/// A fatal error.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// The async runtime does not start.
+    /// The async runtime failed to start.
     #[error("cannot start the runtime: {0}")]
     Runtime(io::Error),
-    /// There is no randomness for a key.
+    /// The random source failed during key generation.
     #[error("cannot generate a signing key: {0}")]
     Key(#[from] getrandom::Error),
     /// There are too few replicas to tolerate a lying one.
@@ -20,16 +20,16 @@ pub(crate) enum Error {
     /// A replica cannot listen.
     #[error(transparent)]
     Server(#[from] ServerError),
-    /// The client of the replicas cannot be made.
+    /// The manager could not be created.
     #[error(transparent)]
     Manager(#[from] ManagerError),
-    /// A value was not written.
+    /// A write failed.
     #[error("cannot write {value:?}: {source}")]
     Write {
         value: String,
         source: QuorumCallError,
     },
-    /// The register was not read.
+    /// A read failed.
     #[error("cannot read: {0}")]
     Read(QuorumCallError),
     /// Writing to standard output failed.

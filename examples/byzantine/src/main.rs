@@ -1,9 +1,9 @@
 //! A register that stays correct while some of its replicas lie, in two variants.
 //!
-//! | | replicas that may lie | why a lie is not believed |
+//! | | Byzantine replicas tolerated | how forged states are rejected |
 //! |---|---|---|
 //! | [dissemination] | fewer than a third | the writer signs each state |
-//! | [masking] | fewer than a quarter | more replicas have to report a state than may lie |
+//! | [masking] | fewer than a quarter | `f + 1` replicas must report the same state |
 
 mod args;
 mod cluster;
@@ -61,7 +61,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Shows the register that `args` ask for.
+/// Demonstrates the register that `args` selects.
 async fn run(args: &Args, out: &mut impl Write) -> Result<(), Error> {
     match args.masking {
         true => unsigned(args, out).await,
@@ -69,7 +69,7 @@ async fn run(args: &Args, out: &mut impl Write) -> Result<(), Error> {
     }
 }
 
-/// Shows the register of signed states.
+/// Demonstrates the register of signed states.
 async fn signed(args: &Args, out: &mut impl Write) -> Result<(), Error> {
     let writer = Writer::new()?;
     let verifier = writer.verifier();
@@ -87,7 +87,7 @@ async fn signed(args: &Args, out: &mut impl Write) -> Result<(), Error> {
     show(args, &register.spec().tolerant, write, read, out).await
 }
 
-/// Shows the register of unsigned states.
+/// Demonstrates the register of unsigned states.
 async fn unsigned(args: &Args, out: &mut impl Write) -> Result<(), Error> {
     let cluster = Cluster::start(args, |lies| match lies {
         true => Ok(MaskingRegisterReplicaServer::new(MaskingLiar)),

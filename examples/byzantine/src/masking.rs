@@ -1,18 +1,19 @@
-//! The quorum functions of unsigned states: a masking system.
+//! Quorum functions for unsigned states: a masking quorum system.
 //!
-//! A read believes a state that `f + 1` replicas report identically: one of them is honest, so the writer wrote it.
-//! With one writer, and at most `f` liars, that makes a safe register:
+//! A read accepts a state that `f + 1` replicas report identically: one of them is correct, so the state came from the
+//! writer. With one writer and at most `f` Byzantine replicas, this is a safe register:
 //!
 //! * A read that overlaps no write returns the last state written. Its quorum and that of the write have `2f + 1`
-//!   replicas in common, and at least `f + 1` of these are honest and report that state.
+//!   replicas in common, and at least `f + 1` of these are correct and report that state.
 //! * A read that overlaps a write returns a state that was written, or the initial one. It may miss the write, and even
-//!   those before it, because liars may report an old state, too. If no `f + 1` replicas agree at all, it fails.
+//!   those before it, because Byzantine replicas may report an old state, too. If no `f + 1` replicas agree at all, it
+//!   fails.
 //!
-//! More than `f` liars can agree on a lie, and then reads return it. Replicas believe whoever writes to them. So only the
-//! writer may be able to, for example because it has a client certificate.
+//! More than `f` Byzantine replicas can collude to make reads return a forged state. Replicas accept any write, so
+//! write access must be restricted to the writer, for example with a client certificate.
 //!
-//! The paper: Malkhi, Reiter: Byzantine quorum systems. Distributed Computing 11(4), 1998. There, a read takes the replies
-//! of one quorum. Here, a read that believes none of them waits for the replies of more replicas.
+//! The paper: Malkhi, Reiter: Byzantine quorum systems. Distributed Computing 11(4), 1998. There, a read takes the
+//! replies of one quorum. Here, a read that can accept none of them waits for more replies.
 
 use gorums_runtime::quorum::{QuorumError, Quorums};
 use gorums_runtime::{NodeId, Replies};
@@ -29,7 +30,7 @@ pub(crate) struct Masking {
 }
 
 impl Masking {
-    /// Quorums of `replicas`, which store whatever is newer.
+    /// Creates the masking quorums of `replicas`, which store any newer state.
     ///
     /// # Errors
     ///
@@ -42,7 +43,7 @@ impl Masking {
         })
     }
 
-    /// Whether an honest replica is among those that report `state`.
+    /// Returns whether an honest replica is among those that report `state`.
     fn is_genuine(&self, state: &State, replies: &Replies<State>) -> bool {
         let reporting = replies.iter().filter(|&(_, reply)| reply == state);
         let reporting: Vec<NodeId> = reporting.map(|(node, _)| node).collect();
@@ -51,7 +52,7 @@ impl Masking {
 }
 
 impl MaskingRegisterQuorumSpec for Masking {
-    /// The newest genuine state, once a quorum has replied.
+    /// Returns the newest genuine state, once a quorum has replied.
     fn read_qf(&self, replies: &mut Replies<State>) -> Option<State> {
         if !replies.form(&self.tolerant.quorums) {
             return None;
@@ -62,7 +63,7 @@ impl MaskingRegisterQuorumSpec for Masking {
         genuine.max_by_key(|state| state.timestamp).cloned()
     }
 
-    /// An acknowledgement, once a quorum has acknowledged this write.
+    /// Returns an acknowledgement, once a quorum has acknowledged this write.
     fn write_qf(
         &self,
         request: &State,
@@ -81,7 +82,7 @@ mod tests {
     enum Reply {
         /// With the state that has this timestamp, or the initial one at 0.
         Written(i64),
-        /// With a state of this timestamp that nobody wrote.
+        /// With a state of this timestamp that was never written.
         Forged(i64),
     }
     use Reply::{Forged, Written};
@@ -104,7 +105,7 @@ mod tests {
         Masking::new((1..=replicas).map(NodeId::new).collect()).expect("enough replicas")
     }
 
-    /// The result of a read when replicas give these answers in turn, and the number of answers that it took.
+    /// Feeds `answers` to a read in order. Returns its result and the number of replies it needed.
     fn read(replicas: u32, answers: &[Reply]) -> Option<(usize, State)> {
         let quorums = masking(replicas);
         let mut replies = Replies::default();
@@ -115,7 +116,7 @@ mod tests {
         })
     }
 
-    /// Whether a write of timestamp 3 is decided when replicas acknowledge these timestamps.
+    /// Returns whether a write of timestamp 3 is decided when replicas acknowledge these timestamps.
     fn write(replicas: u32, acknowledged: &[i64]) -> bool {
         let replies = acknowledged
             .iter()
@@ -125,7 +126,7 @@ mod tests {
         decided.is_some_and(|reply| reply.timestamp == 3)
     }
 
-    /// All ways to choose `count` of `answers`, each chosen any number of times.
+    /// Returns all sequences of `count` elements from `answers`, with repetition.
     fn sequences(count: u32, answers: &[Reply]) -> Vec<Vec<Reply>> {
         (0..count).fold(vec![vec![]], |sequences, _| {
             let longer = sequences.iter().flat_map(|start| {
@@ -138,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn four_times_as_many_replicas_as_liars_are_too_few() {
+    fn masking_needs_more_than_4f_replicas() {
         let four = (1..=4).map(NodeId::new).collect();
         let error = Masking::new(four).expect_err("too few").to_string();
         assert_eq!(error, "4 nodes, of which 1 may be Byzantine: 5 are needed");
@@ -179,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn liars_that_agree_on_a_lie_are_not_believed_unless_there_are_too_many() {
+    fn collusion_succeeds_only_with_more_than_f_liars() {
         let honest = [Written(1); 5];
         let lie = Forged(i64::MAX);
         let answers = [[lie; 2].as_slice(), &honest].concat();

@@ -1,4 +1,4 @@
-//! What the quorum functions of both registers share.
+//! Quorum logic shared by both registers.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use gorums_runtime::{NodeId, Replies};
 
 use crate::proto::WriteResponse;
 
-/// Quorums of replicas, as many of which may lie as the quorums tolerate.
+/// A Byzantine quorum system and the number of faults that it tolerates.
 #[derive(Debug)]
 pub(crate) struct Tolerant {
     pub(crate) quorums: Quorums<NodeId>,
@@ -15,7 +15,8 @@ pub(crate) struct Tolerant {
 }
 
 impl Tolerant {
-    /// A dissemination system: any two quorums have an honest replica in common, and the honest replicas form a quorum.
+    /// Creates a dissemination quorum system: any two quorums share a correct replica, and the correct replicas form a
+    /// quorum.
     ///
     /// # Errors
     ///
@@ -26,8 +27,8 @@ impl Tolerant {
         Ok(Self { quorums, liars })
     }
 
-    /// A masking system: any two quorums have more honest replicas in common than there are liars, and the honest
-    /// replicas form a quorum.
+    /// Creates a masking quorum system: any two quorums share more than `f` correct replicas, and the correct replicas
+    /// form a quorum.
     ///
     /// # Errors
     ///
@@ -38,7 +39,7 @@ impl Tolerant {
         Ok(Self { quorums, liars })
     }
 
-    /// An acknowledgement, once a quorum has acknowledged the write of this timestamp.
+    /// Returns an acknowledgement, once a quorum has acknowledged the write of this timestamp.
     pub(crate) fn acknowledged(
         &self,
         timestamp: i64,
@@ -49,7 +50,7 @@ impl Tolerant {
     }
 }
 
-/// The greatest `f` such that there are more than `times * f` replicas. One liar is the least to be tolerated.
+/// Returns the greatest `f` with `replicas > times * f`, but at least 1.
 fn most_liars(replicas: usize, times: usize) -> usize {
     (replicas.saturating_sub(1) / times).max(1)
 }
@@ -80,7 +81,8 @@ mod tests {
         (1..=replicas).map(NodeId::new).collect()
     }
 
-    /// Checks that `system` refuses fewer than `least` replicas, and the liars and the quorum's size of `sizes`.
+    /// Checks that `system` rejects fewer than `least` replicas and yields the fault thresholds and quorum sizes in
+    /// `sizes`.
     fn check_sizes(system: System, least: u32, sizes: &[(u32, (usize, usize))]) {
         for replicas in 0..least {
             let error = system(nodes(replicas)).expect_err("too few").to_string();
@@ -97,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_third_of_the_replicas_may_lie_and_there_must_be_one_that_may() {
+    fn dissemination_needs_3f_plus_1_replicas() {
         let sizes = [
             (4, (1, 3)),
             (5, (1, 4)),
@@ -115,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn without_signatures_a_quarter_may_lie_and_four_replicas_are_too_few() {
+    fn masking_needs_4f_plus_1_replicas() {
         let sizes = [
             (5, (1, 4)),
             (6, (1, 5)),
@@ -130,8 +132,8 @@ mod tests {
     }
 
     #[test]
-    fn two_quorums_have_more_replicas_in_common_than_lie_and_the_honest_ones_are_a_quorum() {
-        // Of the replicas that two masking quorums have in common, those that do not lie outnumber those that do.
+    fn quorums_are_consistent_and_available() {
+        // Correct replicas outnumber Byzantine ones in the intersection of two masking quorums.
         let systems: [(System, u32, usize); 2] =
             [(Tolerant::dissemination, 4, 1), (Tolerant::masking, 5, 2)];
         for (system, least, times) in systems {

@@ -1,4 +1,4 @@
-//! Replicas of both registers, honest and lying.
+//! Correct and Byzantine replicas of both registers.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -59,7 +59,7 @@ impl RegisterReplica for Replica {
     }
 }
 
-/// Keeps the newest state, whoever wrote it.
+/// Keeps the newest state without authenticating the writer.
 #[derive(Debug, Default)]
 pub(crate) struct MaskingReplica(Newest<State>);
 
@@ -73,7 +73,7 @@ impl MaskingRegisterReplica for MaskingReplica {
     }
 }
 
-/// What all liars say.
+/// Returns the forged state that all Byzantine replicas report.
 fn lie() -> State {
     State {
         value: "a lie".to_string(),

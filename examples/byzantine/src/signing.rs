@@ -1,4 +1,4 @@
-//! The signatures that prove who wrote a state.
+//! Signatures that authenticate the writer of a state.
 
 use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
 use gorums_runtime::prost::Message;
@@ -14,7 +14,7 @@ pub(crate) struct Writer(SigningKey);
 pub(crate) struct Verifier(VerifyingKey);
 
 impl Writer {
-    /// A writer with a new key.
+    /// Creates a writer with a new key.
     pub(crate) fn new() -> Result<Self, getrandom::Error> {
         let mut secret = [0; 32];
         getrandom::fill(&mut secret)?;
@@ -33,7 +33,7 @@ impl Writer {
 }
 
 impl Verifier {
-    /// The state, if the writer signed it or it is the initial one, which is unsigned.
+    /// Returns the state, if the writer signed it or it is the initial one, which is unsigned.
     pub(crate) fn verified(self, signed: &SignedState) -> Option<State> {
         if *signed == SignedState::default() {
             return Some(State::default());

@@ -1,4 +1,4 @@
-//! The program as its users run it.
+//! End-to-end tests of the command-line interface.
 
 use std::process::{Command, Output};
 
@@ -36,7 +36,7 @@ fn check_two_values(arguments: &[&str], told: &str, quorum: usize) {
 }
 
 #[test]
-fn what_was_written_is_read_while_a_third_of_the_replicas_lie() {
+fn signed_register_tolerates_f_liars() {
     let told = "4 replicas, quorums of 3; tolerates 1 liars, has 1\n";
     check_two_values(&[], told, 3);
     let told = "7 replicas, quorums of 5; tolerates 2 liars, has 2\n";
@@ -44,7 +44,7 @@ fn what_was_written_is_read_while_a_third_of_the_replicas_lie() {
 }
 
 #[test]
-fn what_was_written_without_a_signature_is_read_while_a_quarter_of_the_replicas_lie() {
+fn masking_register_tolerates_f_liars() {
     let told = "5 replicas, quorums of 4; tolerates 1 liars, has 1\n";
     check_two_values(&["--masking"], told, 4);
     let told = "9 replicas, quorums of 7; tolerates 2 liars, has 2\n";
@@ -52,7 +52,7 @@ fn what_was_written_without_a_signature_is_read_while_a_quarter_of_the_replicas_
 }
 
 #[test]
-fn a_read_fails_rather_than_lies_when_too_many_replicas_do() {
+fn signed_read_fails_with_too_many_liars() {
     let output = run(&["--liars", "2"]);
     assert_eq!(output.status.code(), Some(1));
     assert!(!text(&output.stdout).contains("read"));
@@ -64,7 +64,7 @@ fn a_read_fails_rather_than_lies_when_too_many_replicas_do() {
 }
 
 #[test]
-fn without_signatures_too_many_liars_are_believed() {
+fn masking_read_is_forged_with_too_many_liars() {
     // All but one replica lie, so that at least two liars are among any four.
     let output = run(&["--masking", "--liars", "4", "the truth"]);
     assert!(output.status.success());
@@ -73,7 +73,7 @@ fn without_signatures_too_many_liars_are_believed() {
 }
 
 #[test]
-fn fewer_replicas_than_tolerate_a_liar_are_too_few() {
+fn too_few_replicas_are_rejected() {
     for (arguments, expected) in [
         (
             ["--replicas=3"].as_slice(),
@@ -93,7 +93,7 @@ fn fewer_replicas_than_tolerate_a_liar_are_too_few() {
 }
 
 #[test]
-fn help_tells_of_every_argument() {
+fn help_lists_every_argument() {
     let output = run(&["--help"]);
     assert!(output.status.success());
     let arguments = [

@@ -34,7 +34,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    /// The arguments of this process, which ends when they are wrong.
+    /// Parses the process's arguments, and exits if they are invalid.
     pub(crate) fn of_process() -> Self {
         let args = Self::parse();
         let grid = args.grid();

@@ -1,14 +1,14 @@
-//! Why the program fails.
+//! Error types.
 
 use std::io;
 
 use gorums_runtime::errors::{ManagerError, QuorumCallError, ServerError};
 use gorums_runtime::quorum::QuorumError;
 
-/// Why the program fails.
+/// A fatal error.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// The async runtime does not start.
+    /// The async runtime failed to start.
     #[error("cannot start the runtime: {0}")]
     Runtime(io::Error),
     /// The grid has no quorums.
@@ -17,16 +17,16 @@ pub(crate) enum Error {
     /// A replica cannot listen.
     #[error(transparent)]
     Server(#[from] ServerError),
-    /// The client of the replicas cannot be made.
+    /// The manager could not be created.
     #[error(transparent)]
     Manager(#[from] ManagerError),
-    /// A value was not written.
+    /// A write failed.
     #[error("cannot write {value:?}: {source}")]
     Write {
         value: String,
         source: QuorumCallError,
     },
-    /// The register was not read.
+    /// A read failed.
     #[error("cannot read: {0}")]
     Read(QuorumCallError),
     /// Writing to standard output failed.

@@ -33,7 +33,7 @@ impl Grid {
         1..=self.columns
     }
 
-    /// All positions, row by row.
+    /// Returns all positions, row by row.
     pub(crate) fn positions(self) -> impl Iterator<Item = Position> {
         self.rows()
             .flat_map(move |row| self.columns().map(move |column| Position { row, column }))
@@ -43,12 +43,12 @@ impl Grid {
         (1..=self.rows).contains(&position.row) && (1..=self.columns).contains(&position.column)
     }
 
-    /// The id of the node at a position of the grid.
+    /// Returns the id of the node at a position of the grid.
     pub(crate) fn node(self, position: Position) -> NodeId {
         NodeId::new((position.row - 1) * self.columns + position.column)
     }
 
-    /// The quorums: reads take a whole row, and writes a whole column. Every row crosses every column.
+    /// Returns the quorums: reads take a whole row, and writes a whole column. Every row crosses every column.
     pub(crate) fn quorums(self) -> Result<ReadWrite<NodeId>, QuorumError> {
         let node = move |row, column| self.node(Position { row, column });
         let row = |row| self.columns().map(move |column| node(row, column));
@@ -74,7 +74,7 @@ impl fmt::Display for Position {
     }
 }
 
-/// The text is not a position.
+/// An error parsing a position.
 #[derive(Debug, thiserror::Error)]
 #[error("expected a row and a column, as in 1,2")]
 pub(crate) struct NoPosition;

@@ -22,7 +22,7 @@ pub(crate) struct Picture<'a> {
 }
 
 impl<'a> Picture<'a> {
-    /// The picture of a call that was decided when `replied` had replied, which include one of `quorums`.
+    /// Draws a call that was decided by the replies of `replied`, which must contain one of `quorums`.
     pub(crate) fn of(
         grid: Grid,
         quorums: &Quorums<NodeId>,
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn the_quorum_the_other_replies_and_the_replicas_that_are_down_are_marked() {
+    fn picture_marks_quorum_other_replies_and_down_replicas() {
         let grid = Grid::new(2, 10);
         let quorums = grid.quorums().expect("rows cross columns");
         let down = [Position { row: 1, column: 1 }];

@@ -10,7 +10,7 @@ use grid_proto::grid::{State, WriteResponse};
 pub(crate) struct GridQuorums(pub(crate) ReadWrite<NodeId>);
 
 impl RegisterQuorumSpec for GridQuorums {
-    /// The newest state, once a row has replied completely.
+    /// Returns the newest state, once a row has replied completely.
     fn read_qf(&self, replies: &mut Replies<State>) -> Option<State> {
         if !replies.form(self.0.reads()) {
             return None;
@@ -18,7 +18,7 @@ impl RegisterQuorumSpec for GridQuorums {
         replies.take_max_by_key(|state| state.timestamp)
     }
 
-    /// A reply, once a column has replied completely: one that rejected the write, if there is one.
+    /// Returns a reply once a full column has replied, preferring one that rejected the write.
     fn write_qf(&self, replies: &mut Replies<WriteResponse>) -> Option<WriteResponse> {
         if !replies.form(self.0.writes()) {
             return None;
@@ -44,7 +44,7 @@ mod tests {
         )
     }
 
-    /// The node in a row and a column; one outside of the grid has an id that no node has.
+    /// Returns the node at a row and column, or an unused id for a position outside the grid.
     fn node(grid: Grid, row: u32, column: u32) -> NodeId {
         let position = Position { row, column };
         match grid.contains(position) {
@@ -53,7 +53,7 @@ mod tests {
         }
     }
 
-    /// The timestamp that a read returns after these replies (row, column, timestamp).
+    /// Returns the timestamp that a read returns after these replies (row, column, timestamp).
     fn read(size: (u32, u32), replies: &[(u32, u32, i64)]) -> Option<i64> {
         let (grid, quorums) = quorums(size);
         let replies = replies.iter().map(|&(row, column, timestamp)| {
@@ -65,7 +65,7 @@ mod tests {
         Some(decided.timestamp)
     }
 
-    /// The `new` that a write returns after these replies (row, column, new).
+    /// Returns the `new` that a write returns after these replies (row, column, new).
     fn write(size: (u32, u32), replies: &[(u32, u32, bool)]) -> Option<bool> {
         let (grid, quorums) = quorums(size);
         let replies = replies.iter();
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_is_new_when_a_whole_column_has_taken_it() {
+    fn write_is_new_when_a_full_column_accepts_it() {
         let best = [(1, 3, true), (2, 3, true), (3, 3, true)];
         assert_eq!(write(SQUARE, &best), Some(true));
         let refused = [(1, 3, true), (2, 3, false), (3, 3, true)];
@@ -157,12 +157,12 @@ mod tests {
             (2, 3, true),
             (3, 3, true),
         ];
-        // A replica that has a newer state tells so, wherever it is.
+        // A replica with a newer state is reported, whichever column it is in.
         assert_eq!(write(SQUARE, &worst), Some(false));
     }
 
     #[test]
-    fn a_row_is_as_long_as_there_are_columns_and_a_column_as_there_are_rows() {
+    fn quorum_sizes_match_grid_dimensions() {
         assert_eq!(read(WIDE, &[(1, 1, 1), (1, 2, 2)]), None);
         assert_eq!(read(WIDE, &[(1, 1, 1), (1, 2, 2), (1, 3, 1)]), Some(2));
         assert_eq!(read(TALL, &[(3, 1, 1), (3, 2, 2)]), Some(2));
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn every_read_quorum_has_a_replica_in_common_with_every_write_quorum() {
+    fn read_and_write_quorums_intersect() {
         for (rows, columns) in (1..=4).flat_map(|rows| (1..=3).map(move |columns| (rows, columns)))
         {
             let grid = Grid::new(rows, columns);

@@ -1,4 +1,4 @@
-//! The program as its users run it.
+//! End-to-end tests of the command-line interface.
 
 use std::process::{Command, Output};
 
@@ -13,7 +13,7 @@ fn text(bytes: &[u8]) -> &str {
     std::str::from_utf8(bytes).expect("UTF-8")
 }
 
-/// The calls in the output, each with the marks of its grid, row by row.
+/// Returns the calls in the output, each with the marks of its grid, row by row.
 fn calls(output: &Output) -> Vec<(&str, Vec<Vec<&str>>)> {
     assert_eq!(text(&output.stderr), "");
     assert!(output.status.success());
@@ -29,13 +29,13 @@ fn calls(output: &Output) -> Vec<(&str, Vec<Vec<&str>>)> {
         .collect()
 }
 
-/// The number of rows that are completely in the quorum.
+/// Returns the number of rows that are completely in the quorum.
 fn whole_rows(marks: &[Vec<&str>]) -> usize {
     let whole = |row: &&Vec<&str>| row.iter().all(|mark| *mark == "Q");
     marks.iter().filter(whole).count()
 }
 
-/// The number of columns that are completely in the quorum.
+/// Returns the number of columns that are completely in the quorum.
 fn whole_columns(marks: &[Vec<&str>]) -> usize {
     let whole = |column: &usize| marks.iter().all(|row| row[*column] == "Q");
     (0..marks[0].len()).filter(whole).count()
@@ -60,7 +60,7 @@ fn each_value_is_written_to_a_column_and_read_from_a_row() {
 }
 
 #[test]
-fn any_row_and_any_column_will_do_while_replicas_are_down() {
+fn any_full_row_and_column_suffice() {
     let output = run(&[
         "--rows",
         "2",
@@ -85,7 +85,7 @@ fn any_row_and_any_column_will_do_while_replicas_are_down() {
 }
 
 #[test]
-fn a_replica_a_row_and_a_column_are_grids() {
+fn degenerate_grids_work() {
     for (rows, columns) in [("1", "1"), ("1", "4"), ("4", "1")] {
         let output = run(&["--rows", rows, "--columns", columns, "a"]);
         assert_eq!(calls(&output).len(), 2);
@@ -131,7 +131,7 @@ fn bad_arguments_are_refused_with_the_reason() {
 }
 
 #[test]
-fn help_tells_of_every_argument() {
+fn help_lists_every_argument() {
     let output = run(&["--help"]);
     assert!(output.status.success());
     let help = text(&output.stdout);

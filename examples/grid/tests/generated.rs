@@ -1,4 +1,4 @@
-//! Pins the crate in `gen/` to what protoc and the plugin make of `proto/grid.proto`.
+//! Checks that the crate in `gen/` matches the output of protoc and the plugin for `proto/grid.proto`.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,7 @@ use protoc_gen_gorums_rs::{
     GORUMS_PROTO, GeneratedFile, Parameters, generate, split_descriptor_set,
 };
 
-/// The crate of `grid.proto`, by the real protoc and the library behind the plugin.
+/// Generates the crate for `grid.proto` with the real protoc and the plugin's library.
 fn generated() -> Vec<GeneratedFile> {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let gorums = directory.path().join("gorums.proto");
@@ -40,7 +40,7 @@ fn generated() -> Vec<GeneratedFile> {
 }
 
 #[test]
-fn the_code_that_is_checked_in_is_what_protoc_gives() {
+fn checked_in_code_matches_protoc_output() {
     println!(
         "gen/ is not what protoc makes of proto/grid.proto: generate it again as the README says, or with \
          UPDATE_EXPECT=1 cargo test -p grid"

@@ -1,4 +1,4 @@
-//! The command line of the store.
+//! The command-line interface.
 
 use std::cell::RefCell;
 use std::convert::Infallible;
@@ -33,7 +33,7 @@ struct Args {
 
 const GROUP: u64 = 1;
 
-/// The commands and what they do.
+/// The commands and their help texts.
 const COMMANDS: [(&str, &str); 3] = [
     ("get KEY", "print the value of a key"),
     (
@@ -84,7 +84,7 @@ async fn start(members: u32) -> Result<(Cluster, Manager), Box<dyn Error + Send 
     Ok((cluster, manager))
 }
 
-/// Why a command fails.
+/// An error from a prompt command.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error(transparent)]
@@ -97,7 +97,7 @@ enum Failure {
 
 impl prompt::Failure for Failure {
     fn answering(&self, _: &Called) -> Option<Answering> {
-        // The member that was asked says so if there is no majority.
+        // The contacted member itself reports a missing majority.
         None
     }
 }

@@ -1,6 +1,6 @@
 //! openraft's network. Copy this file and `raft.proto`, and import your own [`Types`] and [`StateMachine`].
 //!
-//! The runtime connects the members, once for all groups, and refuses whoever answers with another id than expected.
+//! The runtime shares connections among all groups, and rejects a peer that answers with an unexpected id.
 
 use std::error::Error;
 use std::time::Duration;
@@ -35,23 +35,24 @@ type Transfer = raft::TransferLeaderRequest<Types>;
 type Transferred = raft::TransferLeaderResponse<Types>;
 type Appending<'s> = BoxFuture<'s, Reply<BoxStream<'s, Reply<raft::StreamAppendResult<Types>>>>>;
 
-/// Entries and snapshots are sent in messages of about so many bytes, except for larger entries. None may have 4 MiB.
+/// The target message size in bytes for entries and snapshots. A single entry may exceed it, but every message must
+/// stay below 4 MiB.
 const MESSAGE: usize = 128 * 1024;
 
-/// How many messages with entries are on their way to a member at once.
+/// The maximum number of messages with entries in flight to one member.
 const IN_FLIGHT: usize = 16;
 
-/// How long to wait for a connection, or for another leader, before looking again.
+/// How long to wait for a connection, or for another leader, before retrying.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// What members ask each other. The last two are for the leader.
+/// A request between members. The last two variants go to the leader.
 #[derive(Clone, Serialize, Deserialize)]
 enum Question {
     PreVote(VoteRequest),
     Vote(VoteRequest),
     Transfer(Transfer),
     Write(DOf<Types>),
-    /// What a read has to see.
+    /// Asks for the log position that a read must observe.
     LastWritten,
 }
 
@@ -79,7 +80,7 @@ impl Member {
         Ok(Self { raft, network })
     }
 
-    /// Has the leader write, whoever that is. After an error, the write may still take effect.
+    /// Writes through the current leader. After an error, the write may still take effect.
     pub async fn write(&self, ctx: &Context, data: DOf<Types>) -> Result<ROf<Types>, Status> {
         match self.raft.client_write(data.clone()).await {
             // Only a write that was never appended is safe to retry. A discarded entry may have committed.
@@ -90,7 +91,7 @@ impl Member {
         }
     }
 
-    /// Waits until this member has applied all that was written before the call, so that its own state can be read.
+    /// Waits until this member has applied all earlier writes, so that it can serve a read locally.
     pub async fn catch_up(&self, ctx: &Context) -> Result<(), Status> {
         let last: LogIdOf<Types> = self.led(ctx, Question::LastWritten).await?;
         let applied = self.raft.wait(None);
@@ -98,7 +99,7 @@ impl Member {
         applied.await.map(drop).map_err(stopped)
     }
 
-    /// The leader that this member knows, and its address.
+    /// Returns the leader that this member knows, and its address.
     fn leader(&self) -> Option<(u64, BasicNode)> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -121,7 +122,8 @@ impl Member {
                 }
             };
             match answer {
-                // Nobody has done it. Another leads soon, or the same one may write, once a majority has answered it.
+                // The request was not executed. Soon either a new leader is elected, or this one hears from a majority
+                // and can write.
                 Err(status) if status.code() == Code::FailedPrecondition => {
                     let acked = self.raft.metrics().borrow_watched().last_quorum_acked;
                     let old = (leader.map(|(id, _)| id), acked);
@@ -156,7 +158,8 @@ impl RaftReplica for Member {
     async fn append(&self, ctx: &Context, body: Body) -> Result<Body, Status> {
         let request: Append = decode(&body)?;
         let (before, last) = (request.prev_log_id, last(&request));
-        // Once this was polled, openraft has the entries, and the next may follow. tokio must not let it wait before.
+        // The first poll hands the entries to openraft, and then the next request may start. tokio's cooperative budget
+        // must not force a yield before that.
         let appended = unconstrained(self.raft.append_entries(request).boxed());
         let appended = ctx.release_while(appended).await.map_err(stopped)?;
         encode(&appended.into_stream_result(before, last))
@@ -178,7 +181,7 @@ impl RaftReplica for Member {
     }
 }
 
-/// Finds the members that the log names.
+/// Resolves the members listed in the log to nodes.
 #[derive(Clone, Debug)]
 struct Network(System, CallOptions);
 
@@ -203,13 +206,13 @@ impl RaftNetworkFactory<Types> for Network {
 
 /// Another member of a group.
 struct Peer {
-    /// Or why its id or address cannot be used.
+    /// The node, or an error if its id or address is invalid.
     node: Result<RaftNode, Status>,
     connectivity: Connectivity,
 }
 
 impl Peer {
-    /// The member, once it is connected. Fails with `DeadlineExceeded` if that takes long.
+    /// Waits for the member to connect. Fails with `DeadlineExceeded` on timeout.
     async fn connected(&self) -> Result<RaftNode, Status> {
         let node = self.node.clone()?;
         let connected = self.connectivity.wait_until(|it| it.contains(&node.id()));
@@ -251,7 +254,8 @@ impl network::NetStreamAppend<Types> for Peer {
     {
         let appended = async {
             let node = match self.connected().await {
-                // openraft tries again at once. So only the runtime backs off, and whoever is back gets its entries.
+                // openraft retries immediately, so only the runtime backs off and a reconnected member gets its entries
+                // without delay.
                 Err(status) if status.code() == Code::DeadlineExceeded => {
                     return Ok(stream::empty().boxed());
                 }
@@ -311,12 +315,12 @@ impl network::NetSnapshot<Types> for Peer {
 
 impl network::NetBackoff<Types> for Peer {
     fn backoff(&self) -> Option<network::Backoff> {
-        // That of the configuration, for members that refuse.
+        // Use the configured backoff for members that reject requests.
         None
     }
 }
 
-/// openraft goes on at once if a connection was lost, and backs off if the member refuses.
+/// Converts a status so that openraft retries immediately after a lost connection and backs off after a rejection.
 fn failed(status: Status) -> errors::RPCError<Types> {
     match status.code() {
         Code::Unavailable | Code::DeadlineExceeded => NetworkError::new(&status).into(),
@@ -324,7 +328,7 @@ fn failed(status: Status) -> errors::RPCError<Types> {
     }
 }
 
-/// `FailedPrecondition` if the member does not lead, and so has done nothing.
+/// Returns `FailedPrecondition` if the member is not the leader and so has not executed the request.
 fn not_led<E: Error + TryInto<ForwardToLeader<Types>>>(error: RaftError<Types, E>) -> Status {
     let status = stopped(&error);
     match error.into_forward_to_leader() {
@@ -350,7 +354,7 @@ fn split(mut request: Append) -> Result<Vec<Body>, Status> {
     Ok([split(first)?, split(request)?].concat())
 }
 
-/// The last entry that a request brings, or names.
+/// Returns the last entry that a request carries or refers to.
 fn last(request: &Append) -> Option<LogIdOf<Types>> {
     let last = request.entries.last().map(RaftEntry::log_id);
     last.or(request.prev_log_id)

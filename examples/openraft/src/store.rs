@@ -1,4 +1,4 @@
-//! The store itself, as openraft wants it: a log and a state machine, both in memory.
+//! In-memory implementations of openraft's log and state machine.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
@@ -25,7 +25,7 @@ openraft::declare_raft_types!(
         R = Option<String>,
 );
 
-/// Gives a key a value. The answer is the value before.
+/// Sets a key. The response is the previous value.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Put {
     /// The key.
@@ -40,7 +40,7 @@ impl fmt::Display for Put {
     }
 }
 
-/// The log of a member. Clones are the same log, so that it can outlive the member.
+/// The log of a member. Clones share the log, so that it can outlive the member.
 #[derive(Clone, Debug, Default)]
 pub struct Log(Arc<Mutex<Records>>);
 
@@ -127,7 +127,7 @@ impl RaftLogStorage<Types> for Log {
     }
 }
 
-/// The keys and values of a member. Clones are the same.
+/// The keys and values of a member. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct StateMachine(Arc<Mutex<State>>);
 
@@ -140,7 +140,7 @@ struct State {
 }
 
 impl StateMachine {
-    /// The value of a key.
+    /// Returns the value of a key.
     pub fn get(&self, key: &str) -> Option<String> {
         self.state().values.get(key).cloned()
     }
@@ -216,7 +216,7 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 }
 
-/// Makes a snapshot of the state that there was when it was created.
+/// Builds a snapshot of the state as of the builder's creation.
 #[derive(Debug)]
 pub struct Builder {
     state: State,

@@ -1,4 +1,4 @@
-//! Groups of members in memory: what happens when processes fail, join, and are confused with others.
+//! In-memory tests of groups whose processes fail, join, or have the wrong identity.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
@@ -18,7 +18,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// The group of tests that need only one.
 const GROUP: u64 = 7;
 
-/// A process's members, and what they have stored, which outlives the process.
+/// A process's members and their storage, which survives restarts.
 #[derive(Default)]
 struct Process {
     groups: Groups<Member>,
@@ -69,7 +69,7 @@ impl Cluster {
         BasicNode::new(node.address())
     }
 
-    /// Starts the member of a group at a process, with what it has stored.
+    /// Starts the member of a group at a process, from its stored state.
     async fn join(&self, id: u64, group: u64) -> Arc<Member> {
         let process = self.process(id);
         let (log, machine) = process.stored(group);
@@ -80,7 +80,7 @@ impl Cluster {
         member
     }
 
-    /// Founds a group of these processes.
+    /// Initializes a group of these processes.
     async fn found(&self, group: u64, ids: &[u64]) {
         let nodes: BTreeMap<u64, BasicNode> = ids.iter().map(|&id| (id, self.node(id))).collect();
         for &id in ids {
@@ -115,7 +115,7 @@ impl Cluster {
         self.join(id, group).await;
     }
 
-    /// A client of the process `id`.
+    /// Returns a client of the process `id`.
     fn client(&self, id: u64, group: u64) -> StoreNode {
         let options = CallOptions::new().group(group).with_timeout(60 * SECOND);
         let store = self.store.with_options(options);
@@ -136,7 +136,7 @@ impl Cluster {
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_members_serve_on_after_each_of_three_leaders_was_killed() {
+async fn group_survives_three_leader_crashes() {
     let cluster = Cluster::start(3).await;
     cluster.found(GROUP, &[1, 2, 3]).await;
     for round in ["first", "second", "third"] {
@@ -160,7 +160,7 @@ async fn all_members_serve_on_after_each_of_three_leaders_was_killed() {
     }
 }
 
-/// Waits until what openraft says of a member is as expected.
+/// Waits until a member's openraft metrics satisfy a condition.
 async fn until(
     member: &Member,
     what: &str,
@@ -171,7 +171,7 @@ async fn until(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_hands_over_at_once_and_keeps_its_term_when_others_come_back() {
+async fn leadership_transfer_is_immediate_and_rejoins_keep_the_term() {
     let cluster = Cluster::start(3).await;
     cluster.found(GROUP, &[1, 2, 3]).await;
     let old = cluster.leader(1, GROUP).await;
@@ -183,7 +183,7 @@ async fn a_leader_hands_over_at_once_and_keeps_its_term_when_others_come_back() 
     let leader = cluster.member(next, GROUP);
     let leads = |it: &RaftMetrics<Types>| it.current_leader == Some(next);
     let term = until(&leader, "the next leader", leads).await.current_term;
-    // Without being asked, it would have waited for an election time-out.
+    // Without the transfer, this would take an election timeout.
     let patience = Duration::from_millis(config().election_timeout_min);
     assert!(start.elapsed() < patience, "{:?}", start.elapsed());
 
@@ -282,7 +282,7 @@ async fn an_unknown_process_joins_by_a_log_of_20_megabytes() {
     assert_eq!(until(&second, "now", |_| true).await.snapshot, None);
 }
 
-/// Whether process 1 is elected in a group with member 2, whose address is that of the process `answers`.
+/// Returns whether process 1 is elected in a group with member 2, whose address is that of the process `answers`.
 async fn is_elected(answers: u64) -> bool {
     let cluster = Cluster::start(3).await;
     for id in 1..=3 {
@@ -296,7 +296,7 @@ async fn is_elected(answers: u64) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_address_that_leads_to_a_stranger_elects_nobody() {
+async fn vote_from_the_wrong_node_does_not_elect() {
     assert!(is_elected(2).await);
     assert!(!is_elected(3).await);
 }

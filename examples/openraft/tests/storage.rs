@@ -1,4 +1,4 @@
-//! The log and the state machine do what openraft expects.
+//! Runs openraft's storage test suite on the log and the state machine.
 
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -13,6 +13,6 @@ impl StoreBuilder<Types, Log, StateMachine> for Stores {
 }
 
 #[tokio::test(start_paused = true)]
-async fn they_pass_openrafts_own_tests() {
+async fn storage_passes_the_openraft_suite() {
     Suite::test_all(Stores).await.expect("they pass");
 }

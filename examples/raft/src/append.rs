@@ -8,7 +8,7 @@ use crate::proto::{AppendEntriesRequest, AppendEntriesResponse, Entry};
 use crate::raft::{Raft, Violation};
 
 impl Raft {
-    /// A leader sends entries. The reply must not leave before all writes are durable.
+    /// Handles AppendEntries. The reply must not be sent until all writes are durable.
     ///
     /// # Errors
     ///
@@ -27,7 +27,7 @@ impl Raft {
         }
         let prev = request.prev_log_index;
         let last_new = prev + request.entries.len() as u64;
-        // What is committed equals the leader's log, whether or not this server still has it.
+        // Committed entries match the leader's log, even if this server has compacted them.
         let is_equal =
             prev <= self.commit_index || self.log.term(prev) == Some(request.prev_log_term);
         let place = match is_equal {
@@ -51,7 +51,7 @@ impl Raft {
         })
     }
 
-    /// Appends an entry unless it is there. Removes entries that conflict with it.
+    /// Appends an entry unless it is already present. Removes entries that conflict with it.
     fn accept(&mut self, entry: Entry) -> Result<(), Violation> {
         if entry.index <= self.log.start().index || self.log.term(entry.index) == Some(entry.term) {
             return Ok(());
@@ -72,7 +72,7 @@ impl Raft {
     }
 }
 
-/// Checks that indices follow each other, and that terms do not fall.
+/// Checks that indices are consecutive and terms never decrease.
 fn check_order(request: &AppendEntriesRequest) -> Result<(), Violation> {
     let mut prev = (request.prev_log_index, request.prev_log_term);
     for entry in &request.entries {

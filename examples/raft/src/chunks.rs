@@ -1,4 +1,4 @@
-//! Snapshots in chunks, as they go to another server.
+//! Chunked transfer of snapshots.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -8,13 +8,13 @@ use gorums_runtime::tonic::Status;
 
 use crate::proto::{InstallSnapshotRequest, Snapshot};
 
-/// Size of a chunk. Larger ones would hold other calls up.
+/// The chunk size in bytes. Larger chunks would delay other calls.
 const CHUNK: usize = 32 << 10;
 
-/// Size of a snapshot, beyond which a server does not take it.
+/// The maximum snapshot size that a server accepts, in bytes.
 const GREATEST_SNAPSHOT: usize = 1 << 30;
 
-/// The requests that carry a snapshot.
+/// Splits a snapshot into requests.
 pub(crate) fn split(
     snapshot: Arc<Snapshot>,
     term: u64,
@@ -38,7 +38,7 @@ pub(crate) fn split(
     std::iter::once(first).chain(chunks)
 }
 
-/// The term of the sender, and the snapshot that the requests carry.
+/// Reassembles a snapshot, and returns it with the sender's term.
 pub(crate) async fn join(
     requests: impl Stream<Item = Result<InstallSnapshotRequest, Status>>,
 ) -> Result<(u64, Snapshot), Status> {

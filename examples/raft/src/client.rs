@@ -1,4 +1,4 @@
-//! A client: finds the leader, and tries again (section 8; dissertation, chapter 6).
+//! A client with leader discovery and retries (section 8; dissertation, chapter 6).
 
 use std::sync::Mutex as Locked;
 use std::sync::PoisonError;
@@ -15,18 +15,18 @@ use crate::proto::client_response::Outcome;
 use crate::proto::clients_gorums::ClientsConfiguration;
 use crate::proto::{ClientRequest, Command, Expected, Inspection, Refusal};
 
-/// How long to wait before another server is asked, if nobody knows a leader.
+/// The delay before trying another server when no leader is known.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// A client of the replicated map, with a session of its own.
 ///
-/// It asks one server after another for the leader, and tries each operation again until its deadline. A command that is
-/// tried again takes effect once.
+/// It tries servers in turn to find the leader, and retries each operation until its deadline. A retried command takes
+/// effect only once.
 #[derive(Debug)]
 pub struct Client {
     servers: ClientsConfiguration,
     timeout: Duration,
-    /// Whom to ask first.
+    /// The server to try first.
     leader: Locked<Option<NodeId>>,
     /// Commands of a session run one after another.
     session: Mutex<Session>,
@@ -39,25 +39,25 @@ struct Session {
     sequence: u64,
 }
 
-/// Why an operation fails.
+/// An error from a client operation.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// No server answered in time. A command may take effect all the same, now or later.
+    /// No server answered in time. A command may still take effect, now or later.
     #[error("no leader answered within {timeout:?}{}", reason(.last))]
     TimedOut {
         /// The deadline of the operation.
         timeout: Duration,
-        /// What went wrong last.
+        /// The most recent error.
         last: Option<NodeError>,
     },
-    /// The session has ended because there were too many others. The command may have taken effect. The next one begins
-    /// a new session.
+    /// The session was evicted because there were too many sessions. The command may have taken effect. The next
+    /// command opens a new session.
     #[error("the client's session has expired; the command may or may not have taken effect")]
     SessionExpired,
-    /// Another change of the members is not complete.
+    /// Another membership change is in progress.
     #[error("another membership change is in progress; try again later")]
     ChangeUnderWay,
-    /// The new members cannot be.
+    /// The new membership is invalid.
     #[error("invalid membership: {0}")]
     Members(#[from] ManagerError),
     /// The server does not accept the request.
@@ -71,9 +71,9 @@ fn reason(last: &Option<NodeError>) -> String {
 }
 
 impl Client {
-    /// A client of servers, each of whose operations takes at most `timeout`.
+    /// Creates a client whose operations each take at most `timeout`.
     pub fn new(servers: ClientsConfiguration, timeout: Duration) -> Self {
-        // A server that does not answer must not use up the time of all.
+        // One unresponsive server must not use up the whole timeout.
         let attempt = CallOptions::new().with_timeout(timeout / 3);
         Self {
             servers: servers.with_options(attempt),
@@ -83,7 +83,7 @@ impl Client {
         }
     }
 
-    /// The value of a key.
+    /// Returns the value of a key.
     ///
     /// # Errors
     ///
@@ -95,7 +95,7 @@ impl Client {
         }
     }
 
-    /// Gives a key a value.
+    /// Sets a key.
     ///
     /// # Errors
     ///
@@ -105,7 +105,7 @@ impl Client {
         Ok(())
     }
 
-    /// Removes a key. Returns whether it was there.
+    /// Removes a key. Returns whether it existed.
     ///
     /// # Errors
     ///
@@ -114,7 +114,7 @@ impl Client {
         self.command(key, None, None).await
     }
 
-    /// Gives a key a value if it has the `expected` one, where `None` is no value. Returns whether it had.
+    /// Sets a key if its value is `expected`, where `None` means absent. Returns whether the value matched.
     ///
     /// # Errors
     ///
@@ -145,7 +145,7 @@ impl Client {
         }
     }
 
-    /// What each server knows of itself, or why it does not answer.
+    /// Returns each server's status, or the error from calling it.
     pub async fn inspect(&self) -> Vec<(NodeId, Result<Inspection, NodeError>)> {
         let nodes = self.servers.nodes();
         let inspections = nodes.map(async |node| (node.id(), node.inspect(()).await));
@@ -185,7 +185,7 @@ impl Client {
         }
     }
 
-    /// Asks the leader, and others until there is one that answers.
+    /// Sends a request to the leader, trying other servers until one serves it.
     async fn ask(&self, request: Request) -> Result<Outcome, ClientError> {
         let deadline = Instant::now() + self.timeout;
         let mut last = None;

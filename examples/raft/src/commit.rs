@@ -1,4 +1,4 @@
-//! Which entries are committed (sections 5.3 and 5.4.2), and their application.
+//! Committing and applying entries (sections 5.3 and 5.4.2).
 
 use gorums_runtime::NodeId;
 
@@ -8,8 +8,9 @@ use crate::raft::{Raft, Role};
 use crate::state_machine::Applied;
 
 impl Raft {
-    /// A member's log equals the leader's up to `index`, and is durable. Commits what a quorum has, if the leader's own
-    /// term is reached: an entry of an older term may be replaced even though a majority has it (figure 8).
+    /// Records that a member's log is durable and matches the leader's up to `index`. Commits up to the highest entry
+    /// stored on a quorum, but only if it is from the current term: an older entry can be overwritten even when a
+    /// majority stores it (figure 8).
     pub(crate) fn acknowledge(&mut self, member: NodeId, index: u64) {
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -21,7 +22,7 @@ impl Raft {
         }
     }
 
-    /// Applies the entries up to `index`, as far as they are there.
+    /// Applies entries up to `index` or the end of the log.
     pub(crate) fn commit_to(&mut self, index: u64) {
         while self.commit_index < index
             && let Some(entry) = self.log.get(self.commit_index + 1)
@@ -35,8 +36,7 @@ impl Raft {
         self.compact();
     }
 
-    /// Tells the client that waits for the entry that was committed last. The members' change is answered when it is
-    /// complete.
+    /// Answers the client waiting for the entry just committed. A membership change is answered only when it completes.
     fn answer_proposal(&mut self, applied: Applied) {
         let Role::Leader(leader) = &mut self.role else {
             return;

@@ -1,4 +1,4 @@
-//! Who the members are, and which of them are quorums (section 6).
+//! Cluster membership and its quorums (section 6).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,19 +8,19 @@ use gorums_runtime::quorum::Quorums;
 use crate::flaw::Flaw;
 use crate::proto::{Configuration, Member};
 
-/// Members by their ids, with their addresses.
+/// Member addresses by id.
 type Addresses = BTreeMap<NodeId, String>;
 
 /// The members of one configuration, or of two while a change is under way. The default has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {
     members: Addresses,
-    /// "C_new" of a joint configuration.
+    /// Returns "C_new" of a joint configuration.
     next: Option<Addresses>,
 }
 
 impl Members {
-    /// Members with their addresses (`host:port`).
+    /// Creates a configuration from ids and addresses (`host:port`).
     pub fn new(members: impl IntoIterator<Item = (NodeId, String)>) -> Self {
         Self {
             members: members.into_iter().collect(),
@@ -28,17 +28,17 @@ impl Members {
         }
     }
 
-    /// Whether a change is under way: "C_old,new".
+    /// Returns whether a change is under way: "C_old,new".
     pub fn is_joint(&self) -> bool {
         self.next.is_some()
     }
 
-    /// Whether there are no members.
+    /// Returns whether there are no members.
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
     }
 
-    /// The joint configuration of these members and the `next` ones.
+    /// Returns the joint configuration of these members and the `next` ones.
     pub(crate) fn joint_with(&self, next: Self) -> Self {
         Self {
             members: self.members.clone(),
@@ -46,7 +46,7 @@ impl Members {
         }
     }
 
-    /// "C_new" of a joint configuration.
+    /// Returns "C_new" of a joint configuration.
     pub(crate) fn next(&self) -> Option<Self> {
         let members = self.next.clone()?;
         Some(Self {
@@ -55,13 +55,13 @@ impl Members {
         })
     }
 
-    /// Whether `id` is a member, of either set.
+    /// Returns whether `id` is a member, of either set.
     pub fn contains(&self, id: NodeId) -> bool {
         self.members.contains_key(&id) || self.next.as_ref().is_some_and(|it| it.contains_key(&id))
     }
 
-    /// All members of both sets, with their addresses. If a new member has the address of an old one, the old one is gone
-    /// from there, and left out.
+    /// Returns the members of both sets with their addresses. Omits an old member whose address a new member has taken
+    /// over.
     pub fn addresses(&self) -> BTreeMap<NodeId, String> {
         let Some(next) = &self.next else {
             return self.members.clone();
@@ -75,7 +75,7 @@ impl Members {
         all
     }
 
-    /// The ids of all members of both sets.
+    /// Returns the ids of all members of both sets.
     pub(crate) fn ids(&self) -> BTreeSet<NodeId> {
         let all = self
             .members
@@ -84,12 +84,13 @@ impl Members {
         all.copied().collect()
     }
 
-    /// What elects a leader and commits an entry: a majority, or one of the old and one of the new members.
+    /// Returns the quorums for elections and commitment: a majority, or separate majorities of the old and the new
+    /// members.
     pub fn quorums(&self) -> Quorums<NodeId> {
         self.quorums_with(None)
     }
 
-    /// Quorums with a flaw, for tests.
+    /// Returns quorums with a flaw, for tests.
     pub(crate) fn quorums_with(&self, flaw: Option<Flaw>) -> Quorums<NodeId> {
         let majority = |members: &Addresses| {
             let ids = members.keys().copied();

@@ -10,7 +10,7 @@ use crate::proto::{RequestVoteRequest, RequestVoteResponse};
 use crate::raft::{Raft, Role};
 
 impl Raft {
-    /// Asks the others whether they would vote for this server. A server that cannot win does not disturb the leader.
+    /// Starts a pre-vote, so that a server that cannot win does not disrupt the leader.
     pub(crate) fn pre_campaign(&mut self) {
         self.restart_timer();
         self.leader = None;
@@ -24,15 +24,15 @@ impl Raft {
         self.conclude(verdict);
     }
 
-    /// Whether the server is a member. One that is being removed is until that is known to be committed: it may be the
-    /// only one that has the entry that removes it.
+    /// Returns whether the server may campaign. A removed member may until it knows that its removal is committed,
+    /// because it might hold the only copy of that entry.
     fn may_lead(&self) -> bool {
         let mut configurations = self.log.configurations_since(self.commit_index);
         configurations.any(|members| members.contains(self.id))
     }
 
-    /// Begins a term as a candidate, which votes for itself. It asks for votes when that is durable: otherwise it could
-    /// campaign a second time in the same term after a crash.
+    /// Starts a new term as a candidate and votes for itself. Requests votes only once that vote is durable, so that a
+    /// crash cannot lead to a second campaign in the same term.
     fn campaign(&mut self) {
         let Some(term) = self.term.checked_add(1) else {
             return;
@@ -56,7 +56,7 @@ impl Raft {
         }
     }
 
-    /// Another server asks for a vote.
+    /// Handles RequestVote.
     pub fn on_request_vote(
         &mut self,
         from: NodeId,
@@ -95,7 +95,7 @@ impl Raft {
         up_to_date && self.voted_for.is_none_or(|vote| vote == from)
     }
 
-    /// Another server has answered `asked`.
+    /// Handles the reply to the vote request `asked`.
     pub fn on_vote(&mut self, from: NodeId, asked: RequestVoteRequest, reply: RequestVoteResponse) {
         if reply.term > self.term {
             return self.become_follower(reply.term, None);
@@ -116,7 +116,7 @@ impl Raft {
         match (verdict, &self.role) {
             (Verdict::Formed, Role::PreCandidate(_)) => self.campaign(),
             (Verdict::Formed, Role::Candidate(_)) => self.become_leader(),
-            // The time-out begins another campaign.
+            // The election timeout starts another campaign.
             _ => {}
         }
     }

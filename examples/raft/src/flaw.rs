@@ -1,13 +1,13 @@
-//! Mistakes that tests make on purpose.
+//! Protocol bugs that tests can inject.
 
-/// A rule of the protocol that is not kept. It shows in tests that the checks would find the mistake.
+/// A deliberate protocol violation. Tests inject it to show that their checks detect it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
-    /// One server less than a majority is a quorum.
+    /// Quorums are one server smaller than a majority.
     SmallQuorum,
     /// Votes and terms are not written to disk.
     VoteNotPersisted,
-    /// Servers answer before what they say is on disk.
+    /// Servers reply before their writes are durable.
     AnswerBeforeDisk,
     /// Servers accept leaders and candidates of older terms.
     TermNotChecked,
@@ -19,6 +19,6 @@ pub enum Flaw {
     NoJointConfiguration,
     /// Leaders read without a round of heartbeats.
     ReadWithoutRound,
-    /// Commands that are tried again are applied again.
+    /// Retried commands are applied again.
     NoSessions,
 }

@@ -1,16 +1,15 @@
-//! The runtime's members follow the members of the log.
+//! Keeps the runtime's membership in sync with the log.
 
 use gorums_runtime::System;
 
 use crate::raft::Raft;
 
-/// Makes the members in the log those of the system, and keeps those that were members before until a configuration
-/// without them is committed: the last leader of the old members may not be one of the new ones, and must be heard until
-/// then.
+/// Applies the log's configuration to the system. Former members stay until a configuration without them is committed,
+/// because the leader may be one of them and must remain reachable.
 #[derive(Debug)]
 pub(crate) struct MemberFollower {
     system: System,
-    /// The configuration that was followed last: its index, and whether it is committed.
+    /// The index of the last applied configuration, and whether it was committed.
     followed: (u64, bool),
 }
 
@@ -22,7 +21,7 @@ impl MemberFollower {
         }
     }
 
-    /// Looks whether the configuration has changed.
+    /// Updates the membership if the configuration has changed.
     pub(crate) fn update(&mut self, raft: &Raft) {
         let (index, members) = raft.log().configuration();
         let now = (*index, *index <= raft.commit_index());
@@ -36,7 +35,7 @@ impl MemberFollower {
         for node in before.nodes() {
             let (id, address) = (node.id(), node.address());
             let is_needed = !is_committed || id == self.system.id();
-            // A new member may have the address of one that is gone.
+            // A new member may reuse a removed member's address.
             let is_free = !next.values().any(|other| *other == address);
             if is_needed && is_free {
                 next.entry(id).or_insert_with(|| address.to_owned());

@@ -1,4 +1,4 @@
-//! What a server does with the calls of others, and of clients.
+//! Handlers for peer and client RPCs.
 
 use gorums_runtime::tonic::{Status, Streaming};
 use gorums_runtime::{Context, NodeId};
@@ -14,8 +14,8 @@ use crate::proto::{
 use crate::raft::Violation;
 use crate::replica::{Replica, State};
 
-/// The server that makes a call. It need not be a member that this one knows: whoever was away while the members changed
-/// has to follow a leader that is new to it, and to vote for candidates that are (section 6).
+/// Returns the calling server's id. The caller need not be a known member: a server that missed a membership change
+/// must follow leaders and vote for candidates outside its configuration (section 6).
 fn caller(ctx: &Context) -> Result<NodeId, Status> {
     let refused = || Status::permission_denied("only servers of the cluster may call this");
     ctx.claimed_id().ok_or_else(refused)
@@ -47,7 +47,7 @@ impl RaftReplica for Replica {
     ) -> Result<AppendEntriesResponse, Status> {
         let from = caller(ctx)?;
         let (reply, written) = self.step(|state| state.raft.on_append_entries(from, request));
-        // Later requests may become durable together with this one.
+        // Let later requests share a disk commit with this one.
         ctx.release();
         written.durable().await?;
         Ok(reply?)

@@ -1,4 +1,4 @@
-//! What only a leader has.
+//! Leader state.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,23 +12,23 @@ use crate::read_index::Read;
 /// The state of a leader, for one term.
 #[derive(Debug)]
 pub(crate) struct Leader {
-    /// The entry with which the term began. Once it is committed, so is all that was committed in earlier terms.
+    /// The index of the term's first entry. Committing it covers all entries committed in earlier terms.
     pub(crate) first_index: u64,
-    /// How far the others have come.
+    /// The replication progress of each follower.
     pub(crate) progress: BTreeMap<NodeId, Progress>,
-    /// "matchIndex": up to where each member's log is durable and equals the leader's.
+    /// "matchIndex": the highest index at which each member's log is durable and matches the leader's.
     pub(crate) acknowledged: Acknowledged<Quorums<NodeId>>,
-    /// Which requests the members have answered in this term, by their sequence numbers. An answer confirms that the
-    /// server still led when the request was sent.
+    /// The highest sequence number that each member has answered in this term. A reply confirms that this server was
+    /// still the leader when it sent the request.
     pub(crate) confirmed: Acknowledged<Quorums<NodeId>>,
     /// The number of the last request.
     pub(crate) sequence: u64,
     /// The number of the first request of the last round of heartbeats.
     pub(crate) round: u64,
-    /// A quorum has to answer this request or a later one until the next check.
+    /// A quorum must answer this request or a later one before the next check.
     pub(crate) check: u64,
     pub(crate) ticks_since_heartbeat: u32,
-    /// Who waits for the entry at an index to be committed.
+    /// The clients waiting for entries to commit, by index.
     pub(crate) proposed: BTreeMap<u64, Ticket>,
     pub(crate) reads: VecDeque<Read>,
 }
@@ -49,7 +49,7 @@ impl Leader {
         }
     }
 
-    /// Takes new members over, and forgets those that are gone.
+    /// Starts tracking new members and drops removed ones.
     pub(crate) fn change_members(&mut self, peers: &[NodeId], quorums: Quorums<NodeId>, next: u64) {
         self.progress.retain(|id, _| peers.contains(id));
         for id in peers {
@@ -61,7 +61,7 @@ impl Leader {
         self.confirmed = self.confirmed.clone().with_system(quorums);
     }
 
-    /// The clients that wait for something.
+    /// Returns the tickets of all pending client requests.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = Ticket> {
         let reads = self.reads.iter().map(|read| read.ticket);
         self.proposed.values().copied().chain(reads)

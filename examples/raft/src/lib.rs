@@ -1,7 +1,7 @@
 //! A key-value map that is replicated by Raft.
 //!
-//! A leader, which the servers elect, appends the clients' commands to its log, and replicates the log to the others. What
-//! a quorum has on its disks is committed, and applied by all in the same order.
+//! An elected leader appends client commands to its log and replicates the log to its followers. Entries that are
+//! durable on a quorum are committed, and all servers apply them in the same order.
 //!
 //! The papers:
 //!
@@ -9,34 +9,34 @@
 //!   in the comments are those of this paper.
 //! * Ongaro: Consensus: Bridging Theory and Practice. Dissertation, Stanford, 2014.
 //!
-//! [`Raft`] is a server as a state machine without I/O and clock. Its files follow the papers:
+//! [`Raft`] is a server as a state machine without I/O or a clock. Its files follow the papers:
 //!
-//! | file | what | where |
+//! | file | contents | reference |
 //! |---|---|---|
-//! | `raft.rs` | the state, and what all roles have in common | figure 2 |
-//! | `election.rs` | elections with pre-vote; followers stay with a leader that they hear | section 5.2; dissertation, 4.2.3 and 9.6 |
+//! | `raft.rs` | the state, and the rules for all servers | figure 2 |
+//! | `election.rs` | elections with pre-vote; leader stickiness | section 5.2; dissertation, 4.2.3 and 9.6 |
 //! | `replication.rs`, `progress.rs` | the leader's side of AppendEntries, pipelined; it steps down without a quorum | section 5.3; dissertation, 6.2 and 10.2.1 |
 //! | `append.rs`, `log.rs` | the follower's side, and the log | section 5.3 |
 //! | `commit.rs` | commit and application | section 5.4 |
-//! | `membership.rs`, `configuration.rs` | changes of the members by joint quorums | section 6 |
-//! | `snapshot.rs`, `chunks.rs` | snapshots, and how they go to others | section 7 |
-//! | `read_index.rs` | reads without entries | dissertation, 6.4 |
+//! | `membership.rs`, `configuration.rs` | membership changes by joint consensus | section 6 |
+//! | `snapshot.rs`, `chunks.rs` | snapshots and their transfer | section 7 |
+//! | `read_index.rs` | reads that bypass the log | dissertation, 6.4 |
 //! | `state_machine.rs` | the map and its sessions | dissertation, 6.3 |
 //!
-//! [`Replica`] puts it on the network and on a disk, and [`Client`] uses it. `follow_members.rs` makes the members of the
-//! log those of the runtime.
+//! [`Replica`] adds the network and the disk, and [`Client`] is the client. `follow_members.rs` keeps the runtime's
+//! membership in sync with the log.
 //!
 //! Deviations:
 //!
-//! * A follower that refuses entries names the last place at which the logs may be equal, so that the leader backs up by a
-//!   term at a time.
-//! * Probes for that place carry no entries. They are the heartbeats.
-//! * A leader tells by the answers to its requests, which it numbers, that it still leads: reads and the check for a quorum
-//!   need no messages of their own.
-//! * A snapshot is made in memory and kept as one record. The log keeps some entries that the snapshot has, for servers
-//!   that lag a little.
-//! * New members have a vote at once: they do not catch up before (dissertation, 4.2.1). Leadership is not transferred.
-//! * A request for a vote leaves when the candidate's own vote is durable.
+//! * A follower that rejects entries reports the last index at which the logs may match, so that the leader backs up by
+//!   a term at a time.
+//! * Probes for that index carry no entries and double as heartbeats.
+//! * A leader numbers its requests and confirms its leadership from the replies, so reads and the quorum check need no
+//!   separate message type.
+//! * A snapshot is built in memory and stored as one record. The log retains some entries covered by the snapshot, for
+//!   slightly lagging followers.
+//! * New members vote immediately, without a catch-up phase (dissertation, 4.2.1). There is no leadership transfer.
+//! * A candidate sends RequestVote only once its own vote is durable.
 //!
 //! To read the code, begin with [`Raft`], and `election.rs`.
 

@@ -1,4 +1,4 @@
-//! The log: entries from some index on, and which configuration is in effect.
+//! The log and the configurations that it contains.
 
 use std::collections::VecDeque;
 
@@ -6,10 +6,10 @@ use crate::configuration::Members;
 use crate::proto::entry::Payload;
 use crate::proto::{Entry, LogStart};
 
-/// The index and term of an entry. The default is the place before the first entry.
+/// The index and term of an entry. The default is the position before the first entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EntryId {
-    /// From 1 on.
+    /// Starts at 1.
     pub index: u64,
     /// The term of the leader that made the entry.
     pub term: u64,
@@ -27,7 +27,7 @@ pub struct Log {
 }
 
 impl Log {
-    /// A log that begins after `start`. `configuration` is that of the entry with the given index.
+    /// Creates a log that begins after `start`. `configuration` holds the members and the index of their entry.
     pub fn new(start: EntryId, configuration: (u64, Members)) -> Self {
         Self {
             start,
@@ -36,17 +36,18 @@ impl Log {
         }
     }
 
-    /// The last entry that was discarded.
+    /// Returns the last entry that was discarded.
     pub fn start(&self) -> EntryId {
         self.start
     }
 
-    /// The last entry.
+    /// Returns the last entry.
     pub fn last(&self) -> EntryId {
         self.entries.back().map_or(self.start, Entry::id)
     }
 
-    /// The term of an entry. `None` if it was discarded or does not exist. The last discarded one still has its term.
+    /// Returns the term of an entry. `None` if it was discarded or does not exist. The last discarded one still has its
+    /// term.
     pub fn term(&self, index: u64) -> Option<u64> {
         match index == self.start.index {
             true => Some(self.start.term),
@@ -54,32 +55,32 @@ impl Log {
         }
     }
 
-    /// An entry. `None` if it was discarded or does not exist.
+    /// Returns an entry. `None` if it was discarded or does not exist.
     pub fn get(&self, index: u64) -> Option<&Entry> {
         let at = index.checked_sub(self.start.index)?.checked_sub(1)?;
         self.entries.get(usize::try_from(at).ok()?)
     }
 
-    /// The entries from an index on.
+    /// Returns the entries from an index on.
     pub fn from(&self, index: u64) -> impl Iterator<Item = &Entry> {
         let skipped = index.saturating_sub(self.start.index + 1);
         let skipped = usize::try_from(skipped).unwrap_or(usize::MAX);
         self.entries.range(skipped.min(self.entries.len())..)
     }
 
-    /// The members in effect, and the index of the entry that made them so.
+    /// Returns the current configuration and the index of its entry.
     pub fn configuration(&self) -> &(u64, Members) {
         self.configurations.last().expect("there is always one")
     }
 
-    /// The members that are in effect at an index that was not discarded.
+    /// Returns the members that are in effect at an index that was not discarded.
     pub fn configuration_at(&self, index: u64) -> &Members {
         let mut until = self.configurations.iter().rev();
         let found = until.find(|(at, _)| *at <= index);
         &found.unwrap_or(&self.configurations[0]).1
     }
 
-    /// The members in effect at an index, and all later ones.
+    /// Returns the members in effect at an index, and all later ones.
     pub(crate) fn configurations_since(&self, index: u64) -> impl Iterator<Item = &Members> {
         let later = self.configurations.partition_point(|(at, _)| *at <= index);
         let since = &self.configurations[later.saturating_sub(1)..];
@@ -110,7 +111,7 @@ impl Log {
         }
     }
 
-    /// Discards the entries up to one, which a snapshot has. Returns their indices.
+    /// Discards the entries up to `through`, which a snapshot covers. Returns their indices.
     pub fn discard(&mut self, through: u64) -> std::ops::RangeInclusive<u64> {
         let from = self.start.index + 1;
         while let Some(first) = self.entries.front()
@@ -127,8 +128,8 @@ impl Log {
         from..=through
     }
 
-    /// The last entry up to `index` whose term is at most `term`: the greatest place at which a log that has `term` at
-    /// `index` can be equal to this one.
+    /// Returns the last entry up to `index` whose term is at most `term`: the highest position at which a log that has
+    /// `term` at `index` can match this one.
     pub fn last_possible(&self, index: u64, term: u64) -> EntryId {
         let from = index.min(self.last().index);
         let mut back = (self.start.index + 1..=from).rev();
@@ -136,7 +137,7 @@ impl Log {
         found.map_or(self.start, Entry::id)
     }
 
-    /// Whether a log that ends with `other` is at least as up to date as this one (section 5.4.1).
+    /// Returns whether a log that ends with `other` is at least as up to date as this one (section 5.4.1).
     pub fn is_not_ahead_of(&self, other: EntryId) -> bool {
         let last = self.last();
         (other.term, other.index) >= (last.term, last.index)
@@ -144,7 +145,7 @@ impl Log {
 }
 
 impl Entry {
-    /// The index and the term.
+    /// Returns the index and the term.
     pub fn id(&self) -> EntryId {
         EntryId {
             index: self.index,

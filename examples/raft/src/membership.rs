@@ -1,4 +1,4 @@
-//! Changes of the members by joint consensus (section 6).
+//! Membership changes by joint consensus (section 6).
 //!
 //! The leader appends "C_old,new", whose quorums are a majority of the old members and one of the new ones. Once it is
 //! committed, the leader appends "C_new". A server uses the latest configuration in its log, committed or not.
@@ -14,7 +14,7 @@ use crate::proto::{Configuration, Refusal};
 use crate::raft::{Raft, Role};
 
 impl Raft {
-    /// Begins a change of the members, unless another one is not yet complete.
+    /// Starts a membership change, unless one is in progress.
     pub(crate) fn change_members(&mut self, ticket: Ticket, next: Configuration) {
         let addresses = next.members.iter();
         let addresses = addresses.map(|it| (NodeId::new(it.id), &it.address));
@@ -25,7 +25,7 @@ impl Raft {
             return self.answer(ticket, Outcome::Refusal(Refusal::Malformed.into()));
         }
         let (index, members) = self.log.configuration();
-        // Before its first entry is committed, a leader does not know which configuration is.
+        // Until its first entry commits, a leader does not know which configuration is committed.
         let is_settled = matches!(&self.role, Role::Leader(leader)
             if self.commit_index >= leader.first_index.max(*index) && !members.is_joint());
         if !is_settled {
@@ -39,7 +39,7 @@ impl Raft {
         self.propose(ticket, Payload::Configuration((&first).into()));
     }
 
-    /// Goes on with a change whose joint configuration is committed. A leader that is no member any more steps down.
+    /// Continues a change once its joint configuration is committed. A leader that is no longer a member steps down.
     pub(crate) fn complete_change(&mut self) {
         let (index, members) = self.log.configuration();
         let index = *index;
@@ -58,8 +58,8 @@ impl Raft {
         }
     }
 
-    /// The leader uses the latest configuration of its log from now on, and sends new members what they lack from `next`
-    /// on.
+    /// Switches the leader to the latest configuration in its log, and starts replicating to new members at index
+    /// `next`.
     pub(crate) fn members_changed(&mut self, next: u64) {
         let peers: Vec<NodeId> = self.peers();
         let quorums = self.members().quorums_with(self.flaw);

@@ -1,21 +1,21 @@
-//! What is set for all servers alike.
+//! Settings shared by all servers.
 
-/// Times, in ticks, and limits.
+/// Timeouts, in ticks, and size limits.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// After this time without a leader, a server campaigns. It waits up to twice as long, at random.
+    /// The minimum election timeout. The actual timeout is random, up to twice as long.
     pub election_ticks: u32,
-    /// The leader sends heartbeats this often.
+    /// The heartbeat interval.
     pub heartbeat_ticks: u32,
-    /// Size of the entries of one AppendEntries, beyond which it takes no further entry.
+    /// The size in bytes beyond which no more entries are added to an AppendEntries request.
     pub batch_bytes: usize,
-    /// Entries in flight to one server, beyond which the leader waits.
+    /// The bytes of entries in flight to one follower beyond which the leader waits.
     pub window_bytes: usize,
-    /// AppendEntries with entries in flight to one server, beyond which the leader waits. Entries that it appends meanwhile
-    /// share the next one.
+    /// The limit on non-empty AppendEntries requests in flight to one follower. Entries appended while the leader waits
+    /// are batched into the next request.
     pub window_requests: usize,
-    /// A server makes a snapshot when its log has so many applied entries. It keeps the later half of them, for servers
-    /// that lag a little.
+    /// The number of applied entries in the log that triggers a snapshot. The newer half is retained for slightly
+    /// lagging followers.
     pub compact_after: u64,
 }
 

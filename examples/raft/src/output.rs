@@ -1,4 +1,4 @@
-//! What a step of the state machine asks of the world.
+//! The side effects of state machine steps.
 
 use std::sync::Arc;
 
@@ -9,15 +9,16 @@ use crate::proto::{AppendEntriesRequest, Entry, HardState, RequestVoteRequest, S
 /// Identifies a client's request at the server that got it.
 pub type Ticket = u64;
 
-/// What one or more steps ask for.
+/// The side effects of one or more steps.
 ///
-/// The messages may leave at once. The answer to another server's request must wait until all writes are durable, those of
-/// earlier steps included.
+/// The messages may be sent immediately. A reply to another server must wait until all writes are durable, including
+/// those of earlier steps.
 #[derive(Debug, Default)]
 pub struct Output {
-    /// What to write, in this order and as a whole.
+    /// The changes to write, atomically and in order.
     pub writes: Vec<Write>,
-    /// What to tell [`Raft::on_durable`](crate::Raft::on_durable) when the writes are durable. Only if there are any.
+    /// The value to pass to [`Raft::on_durable`](crate::Raft::on_durable) when the writes are durable. Valid only if
+    /// there are writes.
     pub mark: Mark,
     /// Requests to other servers. Those to one server are sent in this order.
     pub messages: Vec<Message>,
@@ -25,14 +26,14 @@ pub struct Output {
     pub answers: Vec<(Ticket, Outcome)>,
 }
 
-/// A change of what is on disk.
+/// A change to the persistent state.
 #[derive(Clone, Debug)]
 pub enum Write {
     /// The current term and vote.
     HardState(HardState),
     /// An entry, at its index.
     Entry(Entry),
-    /// No entry is at this index any more.
+    /// Removes the entry at this index.
     Remove(u64),
     /// The log begins after this entry.
     Start(EntryId),
@@ -50,28 +51,28 @@ pub struct Mark {
 /// A request to another server.
 #[derive(Clone, Debug)]
 pub struct Message {
-    /// Who gets it.
+    /// The recipient.
     pub to: gorums_runtime::NodeId,
-    /// What it says.
+    /// The request.
     pub request: Request,
 }
 
-/// A request to another server. Its reply goes back to [`Raft`](crate::Raft) together with what the variant says.
+/// A request to another server. Its reply goes back to [`Raft`](crate::Raft) together with the variant's data.
 #[derive(Clone, Debug)]
 pub enum Request {
     /// The reply goes to [`Raft::on_vote`](crate::Raft::on_vote).
     RequestVote(RequestVoteRequest),
-    /// The reply goes to [`Raft::on_appended`](crate::Raft::on_appended), and so does its absence.
+    /// The reply goes to [`Raft::on_appended`](crate::Raft::on_appended), and so does a failure.
     AppendEntries(AppendEntriesRequest, Sent),
-    /// The reply goes to [`Raft::on_installed`](crate::Raft::on_installed), and so does its absence.
+    /// The reply goes to [`Raft::on_installed`](crate::Raft::on_installed), and so does a failure.
     InstallSnapshot(Arc<Snapshot>, Sent),
 }
 
-/// When a leader sent a request.
+/// Identifies a request that a leader sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sent {
     /// The leader's term.
     pub term: u64,
-    /// Counts the leader's requests, from 1 on.
+    /// The request's sequence number, starting at 1.
     pub(crate) sequence: u64,
 }

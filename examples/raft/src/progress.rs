@@ -1,30 +1,30 @@
-//! How far a server is behind its leader.
+//! Per-follower replication progress.
 
 use std::collections::BTreeMap;
 
 use crate::options::Options;
 
-/// What a leader knows of another server's log.
+/// The leader's view of a follower's log.
 #[derive(Debug)]
 pub(crate) struct Progress {
     /// "nextIndex": the next entry to send.
     pub(crate) next: u64,
     pub(crate) state: State,
-    /// Requests before this one do not say anything about the state any more.
+    /// Replies to requests before this sequence number are stale.
     since: u64,
-    /// The sizes of the requests with entries in flight, by their numbers.
+    /// The sizes of non-empty requests in flight, by sequence number.
     in_flight: BTreeMap<u64, usize>,
     bytes: usize,
 }
 
-/// What the leader sends.
+/// The replication mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
-    /// Empty AppendEntries, until it knows where the logs part.
+    /// Sends empty AppendEntries requests to find where the logs diverge.
     Probe,
-    /// Entries, one request after another, without waiting for replies.
+    /// Pipelines entries without waiting for replies.
     Replicate,
-    /// A snapshot.
+    /// Sends a snapshot.
     Snapshot,
 }
 
@@ -39,7 +39,7 @@ impl Progress {
         }
     }
 
-    /// Begins anew from `next`. What was sent up to `sequence` is out of date.
+    /// Restarts from `next`. Requests up to `sequence` become stale.
     pub(crate) fn restart(&mut self, state: State, next: u64, sequence: u64) {
         *self = Self {
             state,
@@ -48,7 +48,7 @@ impl Progress {
         };
     }
 
-    /// Whether a request was sent since the last restart.
+    /// Returns whether a request was sent since the last restart.
     pub(crate) fn is_current(&self, sequence: u64) -> bool {
         sequence >= self.since
     }
@@ -63,14 +63,14 @@ impl Progress {
             && self.in_flight.len() < options.window_requests
     }
 
-    /// Entries up to `last` are in flight.
+    /// Records that entries up to `last` are in flight.
     pub(crate) fn sent(&mut self, sequence: u64, last: u64, bytes: usize) {
         self.in_flight.insert(sequence, bytes);
         self.bytes += bytes;
         self.next = last + 1;
     }
 
-    /// A request is not in flight any more.
+    /// Records that a request is no longer in flight.
     pub(crate) fn answered(&mut self, sequence: u64) {
         if let Some(bytes) = self.in_flight.remove(&sequence) {
             self.bytes -= bytes;

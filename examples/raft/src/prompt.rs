@@ -10,7 +10,7 @@ use raft::proto::clients_gorums::ClientsConfiguration;
 use raft::{Client, ClientError, Members};
 use tokio::runtime::Runtime;
 
-/// The commands and what they do.
+/// The commands and their help texts.
 const COMMANDS: [(&str, &str); 7] = [
     ("get KEY", "print the value of a key"),
     (
@@ -30,7 +30,7 @@ const COMMANDS: [(&str, &str); 7] = [
     ("help", "print this list"),
 ];
 
-/// Why a command fails.
+/// An error from a prompt command.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error(transparent)]

@@ -19,10 +19,10 @@ use crate::proto::entry::Payload;
 use crate::proto::{Entry, HardState, Inspection, Refusal, Snapshot};
 use crate::state_machine::StateMachine;
 
-/// A server of Raft, as a state machine without I/O and without a clock.
+/// A Raft server, as a state machine without I/O or a clock.
 ///
-/// It is stepped by ticks, by requests and replies of other servers, by requests of clients, and by news of the disk.
-/// After each step, [`take_output`](Self::take_output) returns what is to be written, sent and answered.
+/// It is driven by ticks, peer requests and replies, client requests, and completed disk writes. After each step,
+/// [`take_output`](Self::take_output) returns the resulting writes, messages and client responses.
 #[derive(Debug)]
 pub struct Raft {
     pub(crate) id: NodeId,
@@ -34,34 +34,34 @@ pub struct Raft {
     pub(crate) voted_for: Option<NodeId>,
     pub(crate) log: Log,
     pub(crate) snapshot: Option<Arc<Snapshot>>,
-    // Volatile state. All that is committed is applied.
+    // Volatile state. Entries are applied as soon as they commit.
     pub(crate) commit_index: u64,
     pub(crate) machine: StateMachine,
     pub(crate) role: Role,
     pub(crate) leader: Option<NodeId>,
-    /// Ticks since the leader was heard of or the campaign began, or since the leader last had a quorum.
+    /// Ticks since the leader was last heard from or the campaign began, or since the leader last had a quorum.
     pub(crate) elapsed: u32,
     /// Ticks after which the server campaigns.
     pub(crate) timeout: u32,
     pub(crate) output: Output,
 }
 
-/// What a server is.
+/// A server's role.
 #[derive(Debug)]
 pub(crate) enum Role {
     Follower,
-    /// Asks whether it would be elected.
+    /// Collecting pre-votes.
     PreCandidate(Votes<Quorums<NodeId>>),
     Candidate(Votes<Quorums<NodeId>>),
     Leader(Box<Leader>),
 }
 
-/// What a server has on its disk.
+/// A server's persistent state.
 #[derive(Clone, Debug, Default)]
 pub struct Stored {
     /// The term and the vote.
     pub hard_state: HardState,
-    /// After which entry the log begins.
+    /// The entry that precedes the log.
     pub start: EntryId,
     /// The log, in order.
     pub entries: Vec<Entry>,
@@ -69,15 +69,15 @@ pub struct Stored {
     pub snapshot: Option<Snapshot>,
 }
 
-/// Why a server cannot begin with what is on its disk.
+/// An error restoring a server from disk.
 #[derive(Debug, thiserror::Error)]
 pub enum StoredError {
     /// An entry is missing.
     #[error("the log on disk has entry {found} in place of entry {expected}")]
     Gap {
-        /// What should be there.
+        /// The expected index.
         expected: u64,
-        /// What is there.
+        /// The index found.
         found: u64,
     },
     /// Neither the log nor a snapshot has the entries.
@@ -94,7 +94,7 @@ pub enum Violation {
     /// Another server claims to lead in the term of this leader.
     #[error("{0} claims leadership of a term that this server leads")]
     TwoLeaders(NodeId),
-    /// The indices or terms of the entries do not rise as they should.
+    /// The entries' indices or terms are out of order.
     #[error("the entries are not in order")]
     EntriesOutOfOrder,
     /// A committed entry would be replaced.
@@ -106,7 +106,7 @@ pub enum Violation {
 }
 
 impl Raft {
-    /// A server that goes on with what is on its disk. `members` are those of a new cluster; a server that joins an
+    /// Restores a server from its persistent state. `members` are those of a new cluster; a server that joins an
     /// existing one has none.
     ///
     /// # Errors
@@ -162,7 +162,7 @@ impl Raft {
         Ok(raft)
     }
 
-    /// A server that makes a mistake, for tests.
+    /// Injects a protocol bug, for tests.
     pub fn with_flaw(self, flaw: Option<Flaw>) -> Self {
         let machine = self.machine.with_flaw(flaw);
         Self {
@@ -172,37 +172,37 @@ impl Raft {
         }
     }
 
-    /// The current term.
+    /// Returns the current term.
     pub fn term(&self) -> u64 {
         self.term
     }
 
-    /// Whether the server leads in the current term.
+    /// Returns whether the server leads in the current term.
     pub fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// The index of the last entry that is committed and applied.
+    /// Returns the index of the last entry that is committed and applied.
     pub fn commit_index(&self) -> u64 {
         self.commit_index
     }
 
-    /// The log.
+    /// Returns the log.
     pub fn log(&self) -> &Log {
         &self.log
     }
 
-    /// The state after all entries that are committed.
+    /// Returns the state after all entries that are committed.
     pub fn machine(&self) -> &StateMachine {
         &self.machine
     }
 
-    /// The members in effect.
+    /// Returns the members in effect.
     pub fn members(&self) -> &Members {
         &self.log.configuration().1
     }
 
-    /// What the server knows of itself.
+    /// Returns the server's status.
     pub fn inspect(&self) -> Inspection {
         Inspection {
             term: self.term,
@@ -218,7 +218,7 @@ impl Raft {
         }
     }
 
-    /// Some time has passed.
+    /// Advances the clock by one tick.
     pub fn tick(&mut self) {
         self.elapsed += 1;
         if self.is_leader() {
@@ -228,7 +228,7 @@ impl Raft {
         }
     }
 
-    /// A client asks for something. The answer has the same ticket.
+    /// Handles a client request. The response carries the same ticket.
     pub fn on_client(&mut self, ticket: Ticket, request: Option<ClientRequest>) {
         if !self.is_leader() {
             return self.answer(ticket, self.not_leader());
@@ -244,7 +244,7 @@ impl Raft {
         }
     }
 
-    /// All that had been asked to be written at the time of `mark` is durable.
+    /// Records that all writes up to `mark` are durable.
     pub fn on_durable(&mut self, mark: Mark) {
         if mark.term != self.term {
             return;
@@ -256,7 +256,7 @@ impl Raft {
         }
     }
 
-    /// What the steps since the last call ask for.
+    /// Takes the side effects accumulated since the last call.
     pub fn take_output(&mut self) -> Output {
         self.output.mark = Mark {
             term: self.term,
@@ -265,13 +265,13 @@ impl Raft {
         std::mem::take(&mut self.output)
     }
 
-    /// Whether the server has heard of a leader within the shortest election time-out. It does not help to replace it then
-    /// (dissertation, section 4.2.3).
+    /// Returns whether the server has heard from a leader within the minimum election timeout. If so, it does not help
+    /// elect another (dissertation, section 4.2.3).
     pub(crate) fn has_leader(&self) -> bool {
         self.is_leader() || self.leader.is_some() && self.elapsed < self.options.election_ticks
     }
 
-    /// Follows, in a term that is not older than the current one.
+    /// Becomes a follower in `term`, which must be at least the current term.
     pub(crate) fn become_follower(&mut self, term: u64, leader: Option<NodeId>) {
         if term > self.term {
             self.term = term;
@@ -288,7 +288,7 @@ impl Raft {
         }
     }
 
-    /// Accepts that `from` leads in `term`, unless that term has passed. Returns whether it does.
+    /// Accepts `from` as the leader of `term`. Returns `false` if the term is stale.
     pub(crate) fn follow(&mut self, from: NodeId, term: u64) -> Result<bool, Violation> {
         if term < self.term && self.flaw != Some(Flaw::TermNotChecked) {
             return Ok(false);
@@ -330,7 +330,7 @@ impl Raft {
         self.output.answers.push((ticket, outcome));
     }
 
-    /// All members but this server.
+    /// Returns all members but this server.
     pub(crate) fn peers(&self) -> Vec<NodeId> {
         let all = self.members().ids().into_iter();
         all.filter(|id| *id != self.id).collect()

@@ -1,7 +1,7 @@
-//! Linearizable reads without entries (dissertation, section 6.4).
+//! Linearizable reads that bypass the log (dissertation, section 6.4).
 //!
-//! A read returns once a round of heartbeats that began after it has confirmed that the server still leads, and all that
-//! was committed when it began is applied. Reads that arrive during a round share the next one.
+//! A read returns once a later heartbeat round has confirmed the server's leadership and all entries committed before
+//! the read are applied. Reads that arrive during a round share the next one.
 
 use gorums_runtime::NodeId;
 
@@ -11,19 +11,19 @@ use crate::proto::Queried;
 use crate::proto::client_response::Outcome;
 use crate::raft::{Raft, Role};
 
-/// A read that waits.
+/// A pending read.
 #[derive(Debug)]
 pub(crate) struct Read {
     pub(crate) ticket: Ticket,
     key: String,
-    /// What has to be applied: "readIndex".
+    /// "readIndex": the index that must be applied first.
     index: u64,
     /// A quorum has to answer this request of the leader, or later ones.
     sequence: u64,
 }
 
 impl Raft {
-    /// A client reads a key.
+    /// Handles a client's read.
     pub(crate) fn query(&mut self, ticket: Ticket, key: String) {
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -35,14 +35,14 @@ impl Raft {
         leader.reads.push_back(Read {
             ticket,
             key,
-            // All that was committed in earlier terms comes before the first entry of this one.
+            // Entries committed in earlier terms precede this term's first entry.
             index: self.commit_index.max(leader.first_index),
             sequence,
         });
         self.advance_reads();
     }
 
-    /// A member has answered a request of the leader in its term.
+    /// Records a member's reply to a request of the current term.
     pub(crate) fn confirm(&mut self, member: NodeId, sequence: u64) {
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -52,7 +52,7 @@ impl Raft {
         self.advance_reads();
     }
 
-    /// Answers reads, and begins a round for those that wait for one, unless one is under way.
+    /// Answers ready reads, and starts a heartbeat round if one is needed and none is in progress.
     fn advance_reads(&mut self) {
         self.answer_reads();
         if let Role::Leader(leader) = &self.role
@@ -65,7 +65,7 @@ impl Raft {
         }
     }
 
-    /// Answers the reads that have all they wait for.
+    /// Answers the reads that are ready.
     pub(crate) fn answer_reads(&mut self) {
         let Role::Leader(leader) = &mut self.role else {
             return;

@@ -12,7 +12,7 @@ use crate::proto::{AppendEntriesRequest, AppendEntriesResponse, Entry};
 use crate::raft::{Raft, Role};
 
 impl Raft {
-    /// Begins the term with an entry of its own, which commits all that earlier terms have left (section 8).
+    /// Starts the term with a no-op entry, which commits the entries left from earlier terms (section 8).
     pub(crate) fn become_leader(&mut self) {
         let first_index = self.log.last().index + 1;
         let quorums = self.members().quorums_with(self.flaw);
@@ -65,7 +65,7 @@ impl Raft {
         while progress.may_send(&self.options) && progress.next <= last_index {
             let prev_log_index = progress.next - 1;
             let Some(prev_log_term) = self.log.term(prev_log_index) else {
-                // The entry was discarded meanwhile. A probe finds that out.
+                // The entry has been compacted. A probe will detect that.
                 progress.restart(State::Probe, progress.next, leader.sequence);
                 return;
             };
@@ -100,7 +100,7 @@ impl Raft {
     /// Begins a round of heartbeats.
     pub(crate) fn heartbeat(&mut self) {
         if let Role::Leader(leader) = &mut self.role {
-            // The leader's own part in the round.
+            // The leader counts towards the round's quorum.
             leader.sequence += 1;
             leader.round = leader.sequence;
             leader.ticks_since_heartbeat = 0;
@@ -111,7 +111,7 @@ impl Raft {
         }
     }
 
-    /// Sends an AppendEntries without entries: a heartbeat, which also finds out where the logs part.
+    /// Sends an empty AppendEntries: a heartbeat that also finds where the logs diverge.
     fn probe(&mut self, to: NodeId) {
         let (start, last) = (self.log.start().index, self.log.last().index);
         let Role::Leader(leader) = &mut self.role else {
@@ -142,7 +142,7 @@ impl Raft {
         self.send(to, Request::AppendEntries(request, sent));
     }
 
-    /// Sends heartbeats, and steps down if no quorum has answered for an election time-out (dissertation, section 6.2).
+    /// Sends heartbeats, and steps down if no quorum has answered for an election timeout (dissertation, section 6.2).
     pub(crate) fn tick_leader(&mut self) {
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -160,7 +160,7 @@ impl Raft {
         }
     }
 
-    /// Another server has answered an AppendEntries, or `None` if it has not, and will not.
+    /// Handles the reply to AppendEntries. `None` means that the call failed.
     pub fn on_appended(&mut self, from: NodeId, sent: Sent, reply: Option<AppendEntriesResponse>) {
         if let Some(reply) = &reply
             && reply.term > self.term
@@ -201,7 +201,7 @@ impl Raft {
                     index: reply.index,
                     term: reply.index_term,
                 };
-                // The logs part before this one begins.
+                // The logs diverge before the start of the leader's log.
                 let is_behind = place.index < start.index
                     || place.index == start.index && place.term != start.term;
                 if is_behind && matching < start.index {

@@ -11,11 +11,11 @@ use crate::proto::{InstallSnapshotResponse, Snapshot};
 use crate::raft::{Raft, Role, Violation};
 use crate::state_machine::StateMachine;
 
-/// No log becomes so long. Later indices can still be counted.
+/// An index that no real log reaches, and that leaves headroom against overflow.
 const GREATEST_INDEX: u64 = u64::MAX / 2;
 
 impl Raft {
-    /// Makes a snapshot of what is applied when the log has become long, and discards the earlier half of what it has.
+    /// Snapshots the applied state once the log is long enough, and discards the older half of the covered entries.
     pub(crate) fn compact(&mut self) {
         let applied = self.commit_index.saturating_sub(self.log.start().index);
         if applied < self.options.compact_after.max(1) {
@@ -54,7 +54,7 @@ impl Raft {
         }
     }
 
-    /// A leader sends its snapshot. The reply must not leave before all writes are durable.
+    /// Handles InstallSnapshot. The reply must not be sent until all writes are durable.
     ///
     /// # Errors
     ///
@@ -76,7 +76,7 @@ impl Raft {
             return Ok(InstallSnapshotResponse { term: self.term });
         }
         if self.log.term(last.index) == Some(last.term) {
-            // The log has all of it.
+            // The log already covers the snapshot.
             self.commit_to(last.index);
         } else if last.index > self.commit_index {
             self.replace_state(last, snapshot)?;
@@ -100,7 +100,7 @@ impl Raft {
         Ok(())
     }
 
-    /// Another server has installed the snapshot up to `index`, or `None` if it has not, and will not.
+    /// Handles the reply to InstallSnapshot for the entries up to `index`. `None` means that the call failed.
     pub fn on_installed(
         &mut self,
         from: NodeId,
@@ -122,7 +122,7 @@ impl Raft {
         if let Some(progress) = leader.progress.get_mut(&from)
             && progress.state == State::Snapshot
         {
-            // The next heartbeat finds out what the server has now.
+            // The next heartbeat probes the follower's log.
             progress.restart(State::Probe, progress.next, leader.sequence);
         }
         if reply.is_some() {

@@ -8,7 +8,7 @@ use crate::flaw::Flaw;
 use crate::proto::entry::Payload;
 use crate::proto::{Command, Entry, Pair, Refusal, Session, State};
 
-/// How many sessions there are at most. A new one beyond that ends the one that was used least recently.
+/// The maximum number of sessions. Opening another evicts the least recently used one.
 const SESSIONS: usize = 4096;
 
 /// A map of keys to values. It is the same on all servers that have applied the same entries.
@@ -19,7 +19,7 @@ pub struct StateMachine {
     flaw: Option<Flaw>,
 }
 
-/// What applying an entry returns.
+/// The result of applying an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Applied {
     /// A session was opened.
@@ -33,12 +33,12 @@ pub(crate) enum Applied {
 }
 
 impl StateMachine {
-    /// A machine that makes a mistake, for tests.
+    /// Injects a protocol bug, for tests.
     pub(crate) fn with_flaw(self, flaw: Option<Flaw>) -> Self {
         Self { flaw, ..self }
     }
 
-    /// The value of a key.
+    /// Returns the value of a key.
     pub fn get(&self, key: &str) -> Option<&str> {
         self.pairs.get(key).map(String::as_str)
     }
@@ -52,7 +52,7 @@ impl StateMachine {
         }
     }
 
-    /// Executes a command, unless the session has already done so: then it returns what it returned at that time.
+    /// Executes a command, or returns the cached result if the session has already executed it.
     fn execute_once(&mut self, command: &Command, index: u64) -> Applied {
         let Some(session) = self.sessions.get_mut(&command.client_id) else {
             return Applied::Refused(Refusal::SessionExpired);
@@ -85,7 +85,7 @@ impl StateMachine {
         Applied::Registered(index)
     }
 
-    /// The data of a snapshot.
+    /// Serializes the state for a snapshot.
     pub(crate) fn save(&self) -> Vec<u8> {
         let pairs = self.pairs.iter().map(|(key, value)| Pair {
             key: key.clone(),
@@ -98,7 +98,7 @@ impl StateMachine {
         state.encode_to_vec()
     }
 
-    /// A machine with the data of a snapshot.
+    /// Restores a state machine from snapshot data.
     pub(crate) fn restore(data: &[u8]) -> Result<Self, DecodeError> {
         let State { pairs, sessions } = State::decode(data)?;
         let sessions = sessions.into_iter();
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_that_is_tried_again_is_executed_once_also_after_a_snapshot() {
+    fn retried_command_executes_once_even_after_a_snapshot() {
         let mut machine = StateMachine::default();
         let registered = machine.apply(&entry(1, Payload::Register(())));
         assert_eq!(registered, Applied::Registered(1));
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn the_session_that_was_used_least_recently_ends_when_there_are_too_many() {
+    fn least_recently_used_session_is_evicted() {
         let mut machine = StateMachine::default();
         let last = SESSIONS as u64 + 1;
         for index in 1..=last {

@@ -1,6 +1,7 @@
-//! How a server's state is laid out on its disk.
+//! The on-disk layout of a server's state.
 //!
-//! Entries have the keys `e` and their indices, big-endian, so that they are in order. The other records have one key each.
+//! An entry's key is `e` followed by its big-endian index, so entries sort by index. Every other record has a fixed
+//! key.
 
 use gorums_runtime::prost::{DecodeError, Message};
 use harness::disk::{Batch, Disk, DiskError};
@@ -14,7 +15,7 @@ const LOG_START: &[u8] = b"log start";
 const SNAPSHOT: &[u8] = b"snapshot";
 const ENTRY: u8 = b'e';
 
-/// Why a server's state cannot be read.
+/// An error reading a server's state.
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
     /// The disk cannot be read.
@@ -25,15 +26,15 @@ pub enum StorageError {
     Record {
         /// Its key.
         key: String,
-        /// Why.
+        /// The decoding error.
         source: DecodeError,
     },
-    /// A record is none that a server writes.
+    /// A record has an unknown key.
     #[error("{0:?} is not a Raft record")]
     Unknown(String),
 }
 
-/// All that is on the disk.
+/// Loads the persistent state.
 pub(crate) fn load(disk: &Disk) -> Result<Stored, StorageError> {
     let mut stored = Stored::default();
     for (key, value) in disk.load()? {
@@ -54,7 +55,7 @@ pub(crate) fn load(disk: &Disk) -> Result<Stored, StorageError> {
     Ok(stored)
 }
 
-/// The batch of a step's writes.
+/// Converts a step's writes to a batch.
 pub(crate) fn batch(writes: Vec<Write>) -> Batch {
     let writes = writes.into_iter();
     writes.fold(Batch::new(), |batch, write| match write {

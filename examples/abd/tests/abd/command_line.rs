@@ -1,4 +1,4 @@
-//! The program as its users run it.
+//! End-to-end tests of the command-line interface.
 
 use harness::peer;
 use harness::processes::Processes;
@@ -30,7 +30,7 @@ fn a_script_runs_on_three_replicas_and_succeeds() {
 }
 
 #[test]
-fn a_script_with_a_command_that_fails_fails() {
+fn failing_command_fails_the_script() {
     let output = run(ABD, &[], "reed k\nread\nwrite k 'v\n").expect("it runs");
     let errors: Vec<&str> = text(&output.stderr).lines().collect();
     assert_eq!(
@@ -45,7 +45,7 @@ fn a_script_with_a_command_that_fails_fails() {
 }
 
 #[test]
-fn arguments_that_are_wrong_are_named() {
+fn errors_name_the_invalid_argument() {
     for (arguments, word) in [
         (&["serve", "--id", "0"][..], "--id"),
         (&["client", "--peers", "127.0.0.1:4001"], "--peers"),
@@ -60,7 +60,7 @@ fn arguments_that_are_wrong_are_named() {
 }
 
 #[test]
-fn help_tells_of_every_argument_and_subcommand() {
+fn help_lists_every_argument_and_subcommand() {
     for (arguments, names) in [
         (
             &["--help"][..],
@@ -79,7 +79,7 @@ fn help_tells_of_every_argument_and_subcommand() {
 
 #[cfg(unix)]
 #[test]
-fn a_value_outlives_all_processes_that_have_it() {
+fn value_survives_a_restart_of_all_processes() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut replicas = Processes::start(ABD, dir.path(), 3).expect("they serve");
     let peers = peer::argument(replicas.peers());

@@ -1,4 +1,4 @@
-//! The registers under faults, and the program as its users run it.
+//! Fault-injection and command-line tests.
 
 mod command_line;
 #[cfg(unix)]

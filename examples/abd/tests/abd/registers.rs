@@ -1,4 +1,4 @@
-//! The client, as the harness's workload uses it.
+//! Adapts the client to the fault harness's workload.
 
 use std::time::Duration;
 
@@ -8,20 +8,20 @@ use gorums_runtime::quorum::ReadWrite;
 use gorums_runtime::{CallOptions, Manager};
 use harness::workload::{self, Operation, Outcome};
 
-/// How long each phase may take.
+/// The timeout of each phase.
 const TIMEOUT: Duration = Duration::from_millis(300);
 
 /// A client of registers whose values are numbers.
 pub(crate) struct Registers(Client);
 
 impl Registers {
-    /// A client of all replicas.
+    /// Creates a client of all replicas.
     pub(crate) fn new(manager: &Manager, flaw: Option<Flaw>) -> Self {
         let replicas = manager.configuration();
         let quorums = ReadWrite::of_writes(replicas.majority());
         let options = CallOptions::new().with_timeout(TIMEOUT);
         let replicas = RegistersConfiguration::new(replicas).with_options(options);
-        // Some number that no other client has.
+        // A unique client id.
         let id = fastrand::u64(1..);
         Self(Client::new(id, replicas, quorums).with_flaw(flaw))
     }

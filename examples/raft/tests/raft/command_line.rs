@@ -1,4 +1,4 @@
-//! The program as its users run it.
+//! End-to-end tests of the command-line interface.
 
 use harness::peer;
 use harness::run::run;
@@ -36,7 +36,7 @@ fn a_script_runs_on_three_servers_and_succeeds() {
 }
 
 #[test]
-fn a_script_with_a_command_that_fails_fails() {
+fn failing_command_fails_the_script() {
     let output = run(
         RAFT,
         &[],
@@ -60,7 +60,7 @@ fn a_script_with_a_command_that_fails_fails() {
 
 #[cfg(unix)]
 #[test]
-fn a_value_outlives_all_processes_that_have_it() {
+fn value_survives_a_restart_of_all_processes() {
     use harness::processes::Processes;
 
     let dir = tempfile::tempdir().expect("a directory");
@@ -82,7 +82,7 @@ fn a_value_outlives_all_processes_that_have_it() {
 
 #[cfg(unix)]
 #[test]
-fn a_process_that_joins_takes_the_place_of_one_that_is_gone() {
+fn joining_process_replaces_a_failed_member() {
     use harness::processes::Processes;
 
     let dir = tempfile::tempdir().expect("a directory");
@@ -100,7 +100,7 @@ fn a_process_that_joins_takes_the_place_of_one_that_is_gone() {
         "{}",
         text(&changed.stderr)
     );
-    // Of the first members one is left, and the new one.
+    // Only one initial member and the new member remain.
     servers.kill(0).expect("it runs");
     let read = client("get k\n");
     assert_eq!(text(&read.stdout), "v\n", "{}", text(&read.stderr));

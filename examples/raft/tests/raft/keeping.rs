@@ -33,8 +33,7 @@ fn a_file_of_format_1_with_a_snapshot_is_opened() -> Result<(), Box<dyn Error>> 
 
 /// A member that joined later lists itself in `--peers`, but the founders do not list it.
 #[test]
-fn members_of_format_1_talk_to_each_other_though_their_lists_differ() -> Result<(), Box<dyn Error>>
-{
+fn format_1_members_connect_despite_different_peer_lists() -> Result<(), Box<dyn Error>> {
     let dir = keeping::unpack(&data("format-1"))?;
     let mut four = Processes::on_sockets(KEEPER.binary, dir.path(), 4);
     let mut three = four.first(3);
@@ -75,7 +74,7 @@ fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
 
 /// Members 3 to 5 are started as if the system had begun with five members, then 1 and 2 as before.
 #[test]
-fn the_first_members_stay_whatever_later_lists_say() -> Result<(), Box<dyn Error>> {
+fn initial_members_are_unaffected_by_later_peer_lists() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
     let mut five = Processes::new(KEEPER.binary, dir.path(), 5)?;
     let mut three = five.first(3);

@@ -1,4 +1,4 @@
-//! The map under faults, and the program as its users run it.
+//! Fault-injection and command-line tests.
 
 mod catch_up;
 mod command_line;

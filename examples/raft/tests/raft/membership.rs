@@ -15,7 +15,7 @@ fn client(manager: &Manager) -> Client {
     Client::new(servers.with_options(CallOptions::new()), TIMEOUT)
 }
 
-/// The members with some ids, at the addresses that the client knows.
+/// Returns the members with some ids, at the addresses that the client knows.
 fn members(manager: &Manager, ids: &[u32]) -> Members {
     let nodes = manager.configuration();
     let nodes = nodes.nodes().filter(|node| ids.contains(&node.id().get()));
@@ -32,7 +32,7 @@ fn a_server_that_was_down_follows_a_leader_that_it_does_not_know() {
     seeds::all_hold(0..10, |seed| simulate(replace_while_one_is_down(seed)));
 }
 
-/// Six servers, of which 1 to 3 are the first members. They know each other only; the others know all.
+/// Starts six servers. Servers 1 to 3 are the initial members and know only each other; the rest know all six.
 async fn cluster(seed: u64) -> Result<Cluster, Failure> {
     let options = Options {
         compact_after: 20,
@@ -105,7 +105,7 @@ async fn replace_all(seed: u64) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Changes the members, and tries again: a leader may be lost on the way.
+/// Changes the membership, retrying because the leader may change meanwhile.
 async fn change(client: &Client, members: &Members) -> Result<(), Failure> {
     for _ in 0..10 {
         match client.change_members(members).await {

@@ -1,4 +1,4 @@
-//! The client, as the harness's workload uses it.
+//! Adapts the client to the fault harness's workload.
 
 use std::time::Duration;
 
@@ -7,14 +7,14 @@ use harness::workload::{self, Operation, Outcome};
 use raft::Client;
 use raft::proto::clients_gorums::ClientsConfiguration;
 
-/// How long each operation may take.
+/// The timeout of each operation.
 const TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// A client of keys whose values are numbers.
 pub(crate) struct Registers(Client);
 
 impl Registers {
-    /// A client of all servers.
+    /// Creates a client of all servers.
     pub(crate) fn new(manager: &Manager) -> Self {
         let servers = ClientsConfiguration::new(manager.configuration());
         Self(Client::new(servers, TIMEOUT))

@@ -1,5 +1,5 @@
-//! Orders of events that are worth reading: figure 8 of the paper, a leader that does not know that it is deposed, a
-//! follower whose log ends where that of its leader begins, and hostile requests.
+//! Scripted scenarios: figure 8 of the paper, a leader unaware that it is deposed, a follower whose log ends where the
+//! leader's begins, and hostile requests.
 
 use gorums_runtime::NodeId;
 use raft::proto::client_request::Request as ClientRequest;
@@ -89,7 +89,7 @@ impl Three {
         true
     }
 
-    /// Lets time pass for both servers until the first leads. Only votes travel, and only between them.
+    /// Ticks both servers until the first is elected. Delivers only the vote messages between them.
     fn elect(&mut self, leader: u32, voter: u32) {
         self.messages.clear();
         for _ in 0..1000 {
@@ -112,12 +112,12 @@ impl Three {
     }
 }
 
-/// Whether a leader commits an entry of an older term because a majority has it.
+/// Returns whether a leader commits an entry of an older term because a majority has it.
 fn commits_as_in_figure_8(flaw: Option<Flaw>) -> bool {
     let mut three = Three::new(flaw);
     three.elect(1, 2);
     three.settle();
-    // (a) Server 1 has an entry that nobody else has.
+    // (a) Server 1 has an entry that no other server has.
     three.ask(1, ClientRequest::RegisterClient(()));
     let entry = three.server(1).log().last();
     // (b) Server 3 leads in a later term, and has another entry in its place.
@@ -143,7 +143,7 @@ fn entries_of_older_terms_are_not_committed_by_counting() {
     assert!(commits_as_in_figure_8(Some(Flaw::OldTermCounted)));
 }
 
-/// Whether a leader that is deposed without knowing it answers a read.
+/// Returns whether a leader that is deposed without knowing it answers a read.
 fn deposed_leader_reads(flaw: Option<Flaw>) -> bool {
     let mut three = Three::new(flaw);
     three.elect(1, 2);
@@ -160,7 +160,7 @@ fn deposed_leader_reads(flaw: Option<Flaw>) -> bool {
 }
 
 #[test]
-fn a_leader_that_is_deposed_does_not_answer_reads() {
+fn deposed_leader_does_not_answer_reads() {
     assert!(!deposed_leader_reads(None));
     assert!(deposed_leader_reads(Some(Flaw::ReadWithoutRound)));
 }
@@ -174,7 +174,7 @@ fn entry(index: u64, term: u64) -> Entry {
 }
 
 #[test]
-fn a_follower_whose_entry_at_the_start_of_the_leaders_log_is_another_one_gets_a_snapshot() {
+fn conflict_at_the_leaders_log_start_triggers_a_snapshot() {
     let members = [1, 2, 3].map(|id| Member {
         id,
         address: format!("server-{id}:1"),
@@ -243,7 +243,7 @@ fn hostile_requests_are_refused() {
         let refused = three.act(1, |raft| raft.on_append_entries(two, request));
         refused.expect_err("no leader sends it");
     }
-    // A term that cannot be exceeded ends all elections, but nothing else.
+    // The maximum term prevents further elections but breaks nothing else.
     three
         .act(1, |raft| {
             let last = append(u64::MAX, u64::MAX, Vec::new());

@@ -1,4 +1,4 @@
-//! The state machines alone, in adversarial orders.
+//! Tests of the bare state machines under adversarial schedules.
 
 use std::ops::Range;
 
@@ -8,11 +8,11 @@ use raft::Flaw;
 use crate::model::run;
 
 #[test]
-fn the_invariants_hold_whatever_the_order() {
+fn invariants_hold_under_random_schedules() {
     seeds::all_hold(0..200, |seed| run(seed, None));
 }
 
-/// The seeds among which the checks find each flaw. Each range begins with the first that shows it: the search would take long.
+/// Seeds that expose each flaw. To keep the test fast, each range starts at the first such seed.
 const FLAWS: [(Flaw, Range<u64>); 9] = [
     (Flaw::SmallQuorum, 0..50),
     (Flaw::VoteNotPersisted, 13..200),

@@ -1,4 +1,4 @@
-//! Clients that read, write, and compare and swap, and try again until they are answered.
+//! Model clients that retry reads, writes and compare-and-swaps until they are answered.
 
 use fastrand::Rng;
 use gorums_faults::history::{History, Pending, Recorder};
@@ -20,7 +20,7 @@ pub(crate) struct Clients {
     recorder: Recorder<Operation, Seen>,
     clients: Vec<Client>,
     next_ticket: Ticket,
-    /// Whether they end after the next operation.
+    /// Whether the clients stop after their next operation.
     finish: bool,
 }
 
@@ -33,7 +33,7 @@ struct Client {
     value: u64,
     last_read: u64,
     operation: Option<(Operation, Pending<Operation, Seen>)>,
-    /// What it waits for.
+    /// The pending request.
     ticket: Option<Ticket>,
     server: u32,
     /// Operations it still has to complete once the clients are to finish.
@@ -70,7 +70,7 @@ impl Clients {
         self.clients.iter().all(|client| client.remaining == 0)
     }
 
-    /// Some client begins an operation, or tries one again.
+    /// Makes a random client start or retry an operation.
     pub(crate) fn act(&mut self) -> Option<Flight> {
         let at = self.rng.usize(..self.clients.len());
         let client = &mut self.clients[at];
@@ -82,7 +82,7 @@ impl Clients {
             client.server = self.rng.u32(1..=SERVERS);
         }
         if client.only_reads {
-            // It also asks leaders of the past.
+            // This may pick a deposed leader.
             client.server = self.rng.u32(1..=SERVERS);
         }
         let request = match client.client_id {
@@ -184,12 +184,12 @@ fn request(operation: &Operation, client_id: u64, sequence: u64) -> ClientReques
     }
 }
 
-/// An address of a server, which nothing connects to.
+/// Returns a placeholder address that is never dialed.
 pub(crate) fn address(id: u32) -> String {
     format!("server-{id}:1")
 }
 
-/// Asks for new members.
+/// Builds a membership change request.
 pub(crate) fn change_members(ids: &[u32]) -> ClientRequest {
     let members = ids.iter().map(|&id| Member {
         id,

@@ -1,4 +1,4 @@
-//! A disk that writes when it is told to.
+//! A model disk whose writes complete on demand.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -7,7 +7,7 @@ use raft::{Mark, Stored, Write};
 
 use super::Flight;
 
-/// What is durable, and what is not yet.
+/// The durable state and the pending batches.
 #[derive(Debug, Default)]
 pub(crate) struct DiskModel {
     durable: Stored,
@@ -19,7 +19,7 @@ pub(crate) struct DiskModel {
 struct Batch {
     writes: Vec<Write>,
     mark: Mark,
-    /// What may leave when the batch is durable.
+    /// The replies to send once the batch is durable.
     replies: Vec<Flight>,
 }
 
@@ -65,8 +65,7 @@ impl DiskModel {
         Some((batch.mark, batch.replies))
     }
 
-    /// Of the batches that are not durable, writes the first few, and loses the others. Returns the replies that do not
-    /// leave any more.
+    /// Writes a prefix of the pending batches and loses the rest. Returns the replies that will never be sent.
     pub(crate) fn crash(&mut self, rng: &mut Rng) -> Vec<Flight> {
         let mut replies = Vec::new();
         for _ in 0..rng.usize(..=self.batches.len()) {

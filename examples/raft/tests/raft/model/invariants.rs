@@ -1,4 +1,4 @@
-//! What has to hold after each step (figure 3 of the paper).
+//! The invariants checked after each step (figure 3 of the paper).
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -6,7 +6,7 @@ use gorums_runtime::NodeId;
 use raft::proto::Entry;
 use raft::{Raft, StateMachine, Ticket};
 
-/// What has been seen so far.
+/// The history observed so far.
 #[derive(Debug, Default)]
 pub(crate) struct Invariants {
     /// The leader of each term.
@@ -19,11 +19,11 @@ pub(crate) struct Invariants {
     states: BTreeMap<u64, StateMachine>,
     /// The terms and commit indices of the servers.
     progress: HashMap<NodeId, (u64, u64)>,
-    /// What was committed when a server was asked for a read.
+    /// The highest committed index at the start of each read.
     reads: HashMap<Ticket, u64>,
 }
 
-/// An invariant that does not hold.
+/// An invariant violation.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Broken {
     #[error("election safety: {0} and {1} lead in term {2}")]
@@ -45,18 +45,18 @@ pub(crate) enum Broken {
 }
 
 impl Invariants {
-    /// A server may forget what it had not yet acted upon.
+    /// Records a restart, in which a server may lose state that it had not acted on.
     pub(crate) fn restarted(&mut self, id: NodeId) {
         self.progress.remove(&id);
     }
 
-    /// A server is asked for a read.
+    /// Records the start of a read.
     pub(crate) fn asked_for_read(&mut self, ticket: Ticket) {
         let last = self.committed.keys().next_back();
         self.reads.insert(ticket, last.copied().unwrap_or(0));
     }
 
-    /// A server answers a read. It has to know what was committed when it was asked (dissertation, section 6.4).
+    /// Checks that a read reflects all entries committed before it started (dissertation, section 6.4).
     pub(crate) fn check_read(&self, id: NodeId, raft: &Raft, ticket: Ticket) -> Result<(), Broken> {
         match self.reads.get(&ticket) {
             Some(index) if *index > raft.commit_index() => Err(Broken::StaleRead(id, *index)),
@@ -64,8 +64,7 @@ impl Invariants {
         }
     }
 
-    /// No server that lacks what is committed can win an election (section 5.4.1): those that would vote for it are no
-    /// quorum.
+    /// Checks that a server that lacks a committed entry cannot gather a quorum of votes (section 5.4.1).
     pub(crate) fn check_candidates(&self, servers: &BTreeMap<NodeId, &Raft>) -> Result<(), Broken> {
         let Some((index, (entry, _))) = self.committed.last_key_value() else {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Servers without a network, a disk and a clock of their own: a seed decides what happens next.
+//! A deterministic model of the servers' network, disks and clocks. A seed chooses each event.
 //!
 //! Requests and replies are delayed, reordered, duplicated and lost, and links are cut in one direction. Servers crash, and
 //! keep what was durable. The members change. After each step, the [invariants](invariants::Invariants) of figure 3 of the
@@ -26,16 +26,16 @@ use disk::DiskModel;
 use invariants::Invariants;
 use odds::{Event, Odds};
 
-/// How many servers there are.
+/// The number of servers.
 const SERVERS: u32 = 5;
 
-/// How long things go wrong.
+/// The number of steps with fault injection.
 const STEPS: usize = 5000;
 
-/// How long it may take until all clients are served afterwards.
+/// The maximum number of rounds to serve all clients afterwards.
 const ROUNDS: usize = 600;
 
-/// Something on its way.
+/// A message in flight.
 #[derive(Clone, Debug)]
 enum Flight {
     Request {
@@ -75,7 +75,7 @@ struct Server {
     disk: DiskModel,
 }
 
-/// All servers, and what is between them.
+/// All servers and the network between them.
 struct World {
     rng: Rng,
     odds: Odds,
@@ -86,13 +86,13 @@ struct World {
     cut: BTreeSet<(NodeId, NodeId)>,
     /// A server whose clock is slow: a leader that is cut off does not notice it soon.
     slow: Option<NodeId>,
-    /// How many servers are the first members.
+    /// The number of initial members.
     first: u32,
     clients: Clients,
     invariants: Invariants,
 }
 
-/// One run, which `seed` decides.
+/// Runs the model with one seed.
 pub(crate) fn run(seed: u64, flaw: Option<Flaw>) -> Result<(), Failure> {
     let mut world = World::new(seed, flaw)?;
     for _ in 0..STEPS {
@@ -174,7 +174,7 @@ impl World {
         Ok(())
     }
 
-    /// Mends everything. Each client has to complete its operation, and another one.
+    /// Heals all faults. Each client must complete its pending operation and one more.
     fn recover(&mut self) -> Result<(), Failure> {
         self.note(|| "everything is mended".to_owned());
         self.cut.clear();
@@ -220,7 +220,7 @@ impl World {
         NodeId::new(self.rng.u32(1..=SERVERS))
     }
 
-    /// The server that leads in the latest term.
+    /// Returns the server that leads in the latest term.
     fn leader(&self) -> Option<NodeId> {
         let up = self.servers.iter().filter_map(|(id, server)| {
             let raft = server.raft.as_ref().filter(|raft| raft.is_leader())?;
@@ -261,7 +261,7 @@ impl World {
         self.act(id, |raft| raft.tick())
     }
 
-    /// The disk of a server writes a batch. Returns whether there was one.
+    /// Completes one batch on a server's disk. Returns whether one was pending.
     fn write(&mut self, id: NodeId) -> Result<bool, Failure> {
         let Some((mark, replies)) = self.server(id).disk.write() else {
             return Ok(false);
@@ -320,7 +320,7 @@ impl World {
                 });
             }
             lost @ Flight::Reply { reply: None, .. } => self.flights.push(lost),
-            // Its client waits in vain.
+            // The client never gets a response.
             Flight::ClientRequest { .. } | Flight::Answer { .. } => {}
         }
     }
@@ -361,7 +361,7 @@ impl World {
         }
     }
 
-    /// A server handles a request. Its reply leaves when all that it has written is durable.
+    /// Delivers a request. The reply is held until the server's writes are durable.
     fn request(&mut self, from: NodeId, to: NodeId, request: Request) -> Result<(), Failure> {
         let mut reply = Err("the server is down".into());
         let asked = request.clone();
@@ -395,7 +395,7 @@ impl World {
         Ok(())
     }
 
-    /// Lets a server that is up make a step, and checks the invariants.
+    /// Steps a server if it is up, and checks the invariants.
     fn act(&mut self, id: NodeId, step: impl FnOnce(&mut Raft)) -> Result<(), Failure> {
         let server = self.server(id);
         let Some(raft) = &mut server.raft else {
@@ -437,7 +437,7 @@ impl World {
     }
 }
 
-/// Gives a reply to the server that asked.
+/// Delivers a reply to the requesting server.
 fn answered(raft: &mut Raft, from: NodeId, asked: Request, reply: Option<Reply>) {
     match (asked, reply) {
         (Request::RequestVote(asked), Some(Reply::Vote(reply))) => raft.on_vote(from, asked, reply),

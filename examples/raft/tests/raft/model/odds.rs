@@ -1,8 +1,8 @@
-//! What happens in a run, and how often.
+//! Events and their probabilities.
 
 use fastrand::Rng;
 
-/// What happens in a step.
+/// The event of one step.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Event {
     Deliver,
@@ -18,10 +18,10 @@ pub(crate) enum Event {
     ChangeMembers,
 }
 
-/// How likely things are.
+/// The event probabilities of a run.
 #[derive(Debug)]
 pub(crate) struct Odds {
-    /// Each event as often as its number says, compared with the others.
+    /// The events and their relative weights.
     events: Vec<(Event, u32)>,
     /// How many of 1000 messages are lost, and how many are duplicated.
     pub(crate) lose: u32,
@@ -31,7 +31,7 @@ pub(crate) struct Odds {
 }
 
 impl Odds {
-    /// Each run has only some of the faults, so that each fault is the most frequent one of some run.
+    /// Picks a subset of the faults, so that each fault dominates some runs.
     pub(crate) fn new(rng: &mut Rng) -> Self {
         let mut events = vec![
             (Event::Deliver, 300),
