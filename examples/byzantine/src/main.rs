@@ -63,9 +63,10 @@ fn main() -> ExitCode {
 
 /// Demonstrates the register that `args` selects.
 async fn run(args: &Args, out: &mut impl Write) -> Result<(), Error> {
-    match args.masking {
-        true => unsigned(args, out).await,
-        false => signed(args, out).await,
+    if args.masking {
+        unsigned(args, out).await
+    } else {
+        signed(args, out).await
     }
 }
 
@@ -73,9 +74,12 @@ async fn run(args: &Args, out: &mut impl Write) -> Result<(), Error> {
 async fn signed(args: &Args, out: &mut impl Write) -> Result<(), Error> {
     let writer = Writer::new()?;
     let verifier = writer.verifier();
-    let cluster = Cluster::start(args, |lies| match lies {
-        true => Ok(RegisterReplicaServer::new(Liar(Writer::new()?))),
-        false => Ok(RegisterReplicaServer::new(Replica::new(verifier))),
+    let cluster = Cluster::start(args, |lies| {
+        if lies {
+            Ok(RegisterReplicaServer::new(Liar(Writer::new()?)))
+        } else {
+            Ok(RegisterReplicaServer::new(Replica::new(verifier)))
+        }
     });
     let cluster = cluster.await?;
     let tolerant = Tolerant::dissemination(cluster.node_ids())?;
@@ -89,9 +93,12 @@ async fn signed(args: &Args, out: &mut impl Write) -> Result<(), Error> {
 
 /// Demonstrates the register of unsigned states.
 async fn unsigned(args: &Args, out: &mut impl Write) -> Result<(), Error> {
-    let cluster = Cluster::start(args, |lies| match lies {
-        true => Ok(MaskingRegisterReplicaServer::new(MaskingLiar)),
-        false => Ok(MaskingRegisterReplicaServer::new(MaskingReplica::default())),
+    let cluster = Cluster::start(args, |lies| {
+        if lies {
+            Ok(MaskingRegisterReplicaServer::new(MaskingLiar))
+        } else {
+            Ok(MaskingRegisterReplicaServer::new(MaskingReplica::default()))
+        }
     });
     let cluster = cluster.await?;
     let register = MaskingRegisterConfiguration::new(cluster.configuration.clone())

@@ -31,9 +31,10 @@ impl Conflicts {
                 Some(accesses) => accesses,
                 None => self.keys.entry(command.key.clone()).or_default(),
             };
-            let attributes = match command.writes() {
-                true => &mut accesses.writes,
-                false => &mut accesses.reads,
+            let attributes = if command.writes() {
+                &mut accesses.writes
+            } else {
+                &mut accesses.reads
             };
             attributes.seq = attributes.seq.max(value.attributes.seq);
             attributes.add(instance);

@@ -98,10 +98,11 @@ impl<'a> PreAccepted<'a> {
             self.union.merge(attributes);
         }
         let Proposal { ballot, value, .. } = self.proposed;
-        match ballot.is_default() && *attributes == value.attributes {
-            true => self.unchanged.yes(&from),
-            false => self.unchanged.no(&from),
-        };
+        if ballot.is_default() && *attributes == value.attributes {
+            self.unchanged.yes(&from);
+        } else {
+            self.unchanged.no(&from);
+        }
     }
 
     /// What the replies so far decide. A leader that does not wait any longer for the fast path is `impatient`.

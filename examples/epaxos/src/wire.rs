@@ -44,9 +44,10 @@ fn required<T, U: TryFrom<T, Error = Malformed>>(
 }
 
 fn number(number: u64, name: &'static str) -> Result<u64, Malformed> {
-    match number <= HIGHEST {
-        true => Ok(number),
-        false => Err(Malformed::OutOfRange(name)),
+    if number <= HIGHEST {
+        Ok(number)
+    } else {
+        Err(Malformed::OutOfRange(name))
     }
 }
 

@@ -47,9 +47,10 @@ mod tests {
     /// Returns the node at a row and column, or an unused id for a position outside the grid.
     fn node(grid: Grid, row: u32, column: u32) -> NodeId {
         let position = Position { row, column };
-        match grid.contains(position) {
-            true => grid.node(position),
-            false => NodeId::new(u32::MAX),
+        if grid.contains(position) {
+            grid.node(position)
+        } else {
+            NodeId::new(u32::MAX)
         }
     }
 

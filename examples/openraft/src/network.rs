@@ -115,9 +115,12 @@ impl Member {
                 Some((id, _)) if id == self.raft.node_id() => self.answer(it.clone()).await,
                 Some((id, node)) => {
                     let answer = self.network.node(*id, node)?.ask(encode(&it)?).await;
-                    answer.map_err(|error| match error.may_be_handled() {
-                        true => error.into(),
-                        false => Status::failed_precondition(error.to_string()),
+                    answer.map_err(|error| {
+                        if error.may_be_handled() {
+                            error.into()
+                        } else {
+                            Status::failed_precondition(error.to_string())
+                        }
                     })
                 }
             };

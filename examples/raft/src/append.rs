@@ -30,18 +30,17 @@ impl Raft {
         // Committed entries match the leader's log, even if this server has compacted them.
         let is_equal =
             prev <= self.commit_index || self.log.term(prev) == Some(request.prev_log_term);
-        let place = match is_equal {
-            true => {
-                for entry in request.entries {
-                    self.accept(entry)?;
-                }
-                self.commit_to(request.leader_commit.min(last_new));
-                EntryId {
-                    index: last_new,
-                    term: 0,
-                }
+        let place = if is_equal {
+            for entry in request.entries {
+                self.accept(entry)?;
             }
-            false => self.log.last_possible(prev, request.prev_log_term),
+            self.commit_to(request.leader_commit.min(last_new));
+            EntryId {
+                index: last_new,
+                term: 0,
+            }
+        } else {
+            self.log.last_possible(prev, request.prev_log_term)
         };
         Ok(AppendEntriesResponse {
             term: request.term,
@@ -82,8 +81,9 @@ fn check_order(request: &AppendEntriesRequest) -> Result<(), Violation> {
         }
         prev = (entry.index, entry.term);
     }
-    match prev.1 <= request.term {
-        true => Ok(()),
-        false => Err(Violation::EntriesOutOfOrder),
+    if prev.1 <= request.term {
+        Ok(())
+    } else {
+        Err(Violation::EntriesOutOfOrder)
     }
 }

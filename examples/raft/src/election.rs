@@ -105,9 +105,10 @@ impl Raft {
             Role::Candidate(votes) if !asked.pre_vote && asked.term == self.term => votes,
             _ => return,
         };
-        let verdict = match reply.vote_granted {
-            true => votes.yes(&from),
-            false => votes.no(&from),
+        let verdict = if reply.vote_granted {
+            votes.yes(&from)
+        } else {
+            votes.no(&from)
         };
         self.conclude(verdict);
     }

@@ -49,9 +49,10 @@ impl Log {
     /// Returns the term of an entry. `None` if it was discarded or does not exist. The last discarded one still has its
     /// term.
     pub fn term(&self, index: u64) -> Option<u64> {
-        match index == self.start.index {
-            true => Some(self.start.term),
-            false => self.get(index).map(|entry| entry.term),
+        if index == self.start.index {
+            Some(self.start.term)
+        } else {
+            self.get(index).map(|entry| entry.term)
         }
     }
 

@@ -122,9 +122,10 @@ impl<A: Access> Session<A> {
                 la_state,
             })
             .await?;
-        match self.has(Flaw::NextUnchecked) {
-            true => Ok(Known::default()),
-            false => Ok(merged(known)),
+        if self.has(Flaw::NextUnchecked) {
+            Ok(Known::default())
+        } else {
+            Ok(merged(known))
         }
     }
 

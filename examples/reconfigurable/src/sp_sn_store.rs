@@ -186,12 +186,11 @@ impl Request for Collect {
         let mut reply = Collected::default();
         register.change(this, |state| {
             let round = state.rounds.entry(self.round).or_default();
-            match self.commit {
-                true => round.committed = Some(collect),
-                false => {
-                    let collected = round.collected.get_or_insert_default();
-                    *collected = collected.merge(&collect);
-                }
+            if self.commit {
+                round.committed = Some(collect);
+            } else {
+                let collected = round.collected.get_or_insert_default();
+                *collected = collected.merge(&collect);
             }
             reply.committed = round.committed.clone();
             reply.collected = round.collected.clone();

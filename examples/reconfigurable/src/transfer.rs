@@ -25,9 +25,10 @@ pub(crate) async fn transfer<A: Access>(
         let next = follows(&front).clone();
         let at = algorithm.at(&this);
         let is_left = next != this;
-        let known = match is_left {
-            true => session.write_n(at, vec![next]).await?,
-            false => session.read_s(at).await?,
+        let known = if is_left {
+            session.write_n(at, vec![next]).await?
+        } else {
+            session.read_s(at).await?
         };
         front.learn(&known);
         newest.merge(known);

@@ -16,15 +16,17 @@ pub(crate) async fn run(world: Arc<World>, mut rng: Rng) {
         world.resumed().await;
         world.wait(Duration::from_millis(rng.u64(0..2000))).await;
         let _busy = world.busy();
-        let transport = match rng.bool() {
-            true => Transport::NodeStream,
-            false => Transport::Grpc,
+        let transport = if rng.bool() {
+            Transport::NodeStream
+        } else {
+            Transport::Grpc
         };
         let builder = builder(&world.replicas, transport).connect_timeout(Duration::from_secs(1));
-        let connected = match rng.bool() {
-            true => builder.connect_lazy().await,
+        let connected = if rng.bool() {
+            builder.connect_lazy().await
+        } else {
             // Fails while a node is down.
-            false => builder.connect().await,
+            builder.connect().await
         };
         let Ok(manager) = connected else { continue };
         let mut rngs: Vec<Rng> = (0..rng.usize(0..20)).map(|_| rng.fork()).collect();
@@ -38,10 +40,11 @@ pub(crate) async fn run(world: Arc<World>, mut rng: Rng) {
                 manager.close();
             }
         };
-        match rng.bool() {
-            true => drop(futures::join!(join_all(calls), closing)),
+        if rng.bool() {
+            drop(futures::join!(join_all(calls), closing));
+        } else {
             // The manager is dropped while its calls are in flight.
-            false => drop(tokio::time::timeout(Duration::from_millis(20), join_all(calls)).await),
+            drop(tokio::time::timeout(Duration::from_millis(20), join_all(calls)).await);
         }
     }
 }

@@ -103,9 +103,10 @@ fn main() -> ExitCode {
         Some(replica) => runtime.block_on(serve(replica)).map(|()| true),
         None => {
             let seed = arguments.seed.unwrap_or_else(|| fastrand::u64(..));
-            let faults = match arguments.faults.is_empty() {
-                true => Fault::value_variants().to_vec(),
-                false => arguments.faults,
+            let faults = if arguments.faults.is_empty() {
+                Fault::value_variants().to_vec()
+            } else {
+                arguments.faults
             };
             runtime.block_on(soak(Duration::from_secs(arguments.seconds), seed, faults))
         }

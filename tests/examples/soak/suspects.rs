@@ -37,9 +37,10 @@ impl Suspects {
             Some(format!("{}:{fault}", id(index)))
         });
         let faults: Vec<_> = faults.collect();
-        match faults.is_empty() {
-            true => "none".to_string(),
-            false => faults.join(" "),
+        if faults.is_empty() {
+            "none".to_string()
+        } else {
+            faults.join(" ")
         }
     }
 }

@@ -261,9 +261,10 @@ async fn events_alternate(connectivity: Connectivity) {
     let mut events = connectivity.events();
     while let Some(event) = events.next().await {
         let id = event.node_id();
-        let is_news = match event.is_connected() {
-            true => connected.insert(id),
-            false => connected.remove(&id),
+        let is_news = if event.is_connected() {
+            connected.insert(id)
+        } else {
+            connected.remove(&id)
         };
         assert!(is_news, "{event:?} changes nothing");
     }

@@ -49,9 +49,10 @@ impl Checks {
 
     /// A command leader tells others that it gave commands an instance, which is durable.
     pub(crate) fn pre_accept(&mut self, instance: InstanceId) -> Result<(), Violation> {
-        match self.given.insert(instance) {
-            true => Ok(()),
-            false => Err(format!("instance {instance} was given away twice")),
+        if self.given.insert(instance) {
+            Ok(())
+        } else {
+            Err(format!("instance {instance} was given away twice"))
         }
     }
 
@@ -89,9 +90,10 @@ impl Checks {
     /// A replica commits: the agreement on values, and that one of two interfering commands depends on the other.
     pub(crate) fn commit(&mut self, instance: InstanceId, value: &Value) -> Result<(), Violation> {
         if let Some(first) = self.committed.get(&instance) {
-            return match first == value {
-                true => Ok(()),
-                false => Err(format!("{instance} is {first:?} and {value:?}")),
+            return if first == value {
+                Ok(())
+            } else {
+                Err(format!("{instance} is {first:?} and {value:?}"))
             };
         }
         for (other, committed) in &self.committed {

@@ -140,9 +140,10 @@ fn arrive(rng: &mut Rng, weather: &Weather, world: &mut World) -> Result<(), Vio
         return Ok(());
     }
     let latest = world.network.len();
-    let at = match weather.reorders {
-        true => rng.usize(..latest),
-        false => rng.usize(..latest.min(6)),
+    let at = if weather.reorders {
+        rng.usize(..latest)
+    } else {
+        rng.usize(..latest.min(6))
     };
     let message = world.network.remove(at);
     if dice(rng, weather.lost * 10) {

@@ -233,14 +233,15 @@ impl World {
             Body::PreAccept(_) | Body::Accept(_) | Body::Prepare(_) => (message.to, message.from),
             _ => (message.from, message.to),
         };
-        match noticed {
-            true => self.deliver(Message {
+        if noticed {
+            self.deliver(Message {
                 from,
                 to,
                 body: Body::Failed,
                 ..message
-            }),
-            false => Ok(()),
+            })
+        } else {
+            Ok(())
         }
     }
 

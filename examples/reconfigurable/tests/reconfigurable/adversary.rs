@@ -38,9 +38,10 @@ fn run(algorithm: Algorithm, seed: u64, flaw: Option<Flaw>) -> Result<(), Failur
     for (number, client) in (1..).zip(&clients) {
         let (world, history) = (&world, &history);
         running.push(Box::pin(async move {
-            match perform(number, client, world, history, Operation::Read).await? {
-                true => Ok(()),
-                false => Err("a read fails though nothing does".into()),
+            if perform(number, client, world, history, Operation::Read).await? {
+                Ok(())
+            } else {
+                Err("a read fails though nothing does".into())
             }
         }));
         world.run(&mut running)?;

@@ -91,9 +91,10 @@ impl Clients {
                 let (operation, _) = client.operation.get_or_insert_with(|| {
                     client.sequence += 1;
                     client.value += 1;
-                    let operation = match client.only_reads {
-                        true => Operation::Read(self.rng.u32(..KEYS)),
-                        false => choose(&mut self.rng, client.value, client.last_read),
+                    let operation = if client.only_reads {
+                        Operation::Read(self.rng.u32(..KEYS))
+                    } else {
+                        choose(&mut self.rng, client.value, client.last_read)
                     };
                     let pending = self.recorder.invoke(at as u64, operation.clone());
                     (operation, pending)

@@ -133,9 +133,10 @@ impl Invariants {
             .states
             .entry(index)
             .or_insert_with(|| raft.machine().clone());
-        match state == raft.machine() {
-            true => Ok(()),
-            false => Err(Broken::States(id, index)),
+        if state == raft.machine() {
+            Ok(())
+        } else {
+            Err(Broken::States(id, index))
         }
     }
 

@@ -231,9 +231,10 @@ impl World {
 
     fn start(&mut self, id: NodeId) -> Result<(), Failure> {
         let first = (1..=self.first).map(|id| (NodeId::new(id), clients::address(id)));
-        let members = match id.get() <= self.first {
-            true => Members::new(first),
-            false => Members::default(),
+        let members = if id.get() <= self.first {
+            Members::new(first)
+        } else {
+            Members::default()
         };
         let seed = self.rng.u64(..);
         let server = self.server(id);
@@ -283,17 +284,19 @@ impl World {
         if self.flights.is_empty() {
             return Ok(());
         }
-        let at = match self.odds.reorders {
-            true => self.rng.usize(..self.flights.len()),
-            false => 0,
+        let at = if self.odds.reorders {
+            self.rng.usize(..self.flights.len())
+        } else {
+            0
         };
         let flight = self.flights.remove(at);
         if self.rng.u32(..1000) < self.odds.duplicate && matches!(flight, Flight::Request { .. }) {
             self.flights.push(flight.clone());
         }
-        match self.rng.u32(..1000) < self.odds.lose {
-            true => self.lose(flight),
-            false => self.deliver(flight)?,
+        if self.rng.u32(..1000) < self.odds.lose {
+            self.lose(flight);
+        } else {
+            self.deliver(flight)?;
         }
         Ok(())
     }
