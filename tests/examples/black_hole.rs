@@ -1,5 +1,5 @@
-//! The cost of a node that accepts connections and never reads from them: quorum calls at a steady rate on two replicas
-//! and one such node, over TCP, with their latency and the memory of the process.
+//! Measures the cost of a node that accepts connections but never reads. Makes quorum calls over TCP at a steady rate
+//! to two replicas and one such node, and reports latency and process memory.
 //!
 //! ```sh
 //! cargo run --release -p tests --example black_hole -- [CALLS PER SECOND] [SECONDS]
@@ -21,10 +21,10 @@ use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
 use tonic::Status;
 
-/// How many bytes are written by each call.
+/// The number of bytes that each call writes.
 const VALUE: usize = 100;
 
-/// Decides by two replies.
+/// A quorum of two replies.
 struct Two;
 
 impl StorageQuorumSpec for Two {
@@ -150,7 +150,7 @@ async fn start() -> Result<gorums_runtime::server::RunningServer, Box<dyn Error>
     Ok(server.bind("127.0.0.1:0").await?.start())
 }
 
-/// The growing number of calls that failed on a node.
+/// Returns a running count of per-node call failures.
 fn count_errors(manager: &Manager) -> Arc<AtomicUsize> {
     let mut errors = manager.node_errors();
     let count = Arc::new(AtomicUsize::new(0));
@@ -166,7 +166,7 @@ fn count_errors(manager: &Manager) -> Arc<AtomicUsize> {
     count
 }
 
-/// The memory of the process in MiB; 0 if it is not known.
+/// Returns the memory of the process in MiB; 0 if it is not known.
 fn memory() -> f64 {
     let bytes = memory_stats::memory_stats().map_or(0, |stats| stats.physical_mem);
     bytes as f64 / f64::from(1 << 20)

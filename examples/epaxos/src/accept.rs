@@ -9,7 +9,7 @@ impl Replica {
     ///
     /// # Errors
     ///
-    /// If the replica does not take part.
+    /// If the replica rejects the message.
     pub fn on_accept(&mut self, message: Proposal) -> Result<Option<Write>, Refusal> {
         let Proposal {
             instance,

@@ -9,12 +9,12 @@ use crate::instance::InstanceId;
 /// The attributes of a batch of commands: the constraints on its place in the order of execution.
 ///
 /// `deps` has one number for each replica, as the paper proposes for implementations: a dependency on `R.i` is one on
-/// each instance `R.j`, `j <= i`, whose commands interfere. Which do is known once they are committed.
+/// each instance `R.j`, `j <= i`, whose commands interfere. Which instances interfere is known once they are committed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Attributes {
-    /// Higher than that of each interfering command that was known; it breaks cycles of dependencies.
+    /// Higher than the `seq` of every known interfering command. Breaks dependency cycles.
     pub seq: u64,
-    /// For each replica that has any, the highest instance with interfering commands that was known.
+    /// Each replica's highest known instance with interfering commands, if any.
     pub deps: BTreeMap<NodeId, u64>,
 }
 
@@ -33,7 +33,7 @@ impl Attributes {
         *latest = instance.number.max(*latest);
     }
 
-    /// Whether the commands depend on those of `instance`, if these interfere.
+    /// Returns whether the commands depend on those of `instance`, if these interfere.
     pub fn include(&self, instance: InstanceId) -> bool {
         let latest = self.deps.get(&instance.replica);
         latest.is_some_and(|latest| instance.number <= *latest)

@@ -6,19 +6,19 @@ use gorums_runtime::NodeId;
 
 use crate::instance::InstanceId;
 
-/// A ballot, in which one replica leads an instance. They are ordered by their numbers, then by the replicas.
+/// A ballot, in which one replica leads an instance. Ballots are ordered by number, then by replica.
 ///
 /// The paper's ballots have an epoch as well; the members here never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ballot {
-    /// 0 in the default ballot of an instance, more in those of its recoveries.
+    /// 0 for an instance's default ballot, and higher for recovery ballots.
     pub number: u64,
-    /// Who leads.
+    /// The ballot's leader.
     pub replica: NodeId,
 }
 
 impl Ballot {
-    /// The ballot in which the owner of an instance leads it without having to ask: `0.L`.
+    /// Returns the default ballot `0.L`, which the instance's owner leads without a Prepare phase.
     pub fn default_of(instance: InstanceId) -> Self {
         Self {
             number: 0,
@@ -26,12 +26,12 @@ impl Ballot {
         }
     }
 
-    /// Whether it is the default ballot of its instance.
+    /// Returns whether it is the default ballot of its instance.
     pub fn is_default(self) -> bool {
         self.number == 0
     }
 
-    /// The lowest ballot of `replica` whose number is higher.
+    /// Returns the lowest ballot of `replica` whose number is higher.
     pub fn next_of(self, replica: NodeId) -> Self {
         Self {
             number: self.number.saturating_add(1),

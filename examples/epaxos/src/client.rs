@@ -11,8 +11,8 @@ use crate::proto;
 use crate::proto::map_gorums::MapConfiguration;
 use crate::wire::Malformed;
 
-/// A client of the replicated map. It sends each command to one replica, and to others if that does not answer;
-/// whichever replicas get it, it is executed once.
+/// A client of the replicated map. It sends each command to one replica and fails over to the others. The command
+/// executes once, however many replicas receive it.
 ///
 /// ```no_run
 /// use std::time::Duration;
@@ -44,31 +44,32 @@ pub struct Client {
 struct Session {
     /// The number of the last command.
     sequence: u64,
-    /// The place of the replica that answered last.
+    /// The index of the replica that answered last.
     replica: usize,
 }
 
-/// Why a command has no outcome.
+/// An error from a client command.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// No replica has answered. The command may take effect all the same, now or later.
+    /// No replica has answered. The command may still take effect, now or later.
     #[error("no replica replied; last error: {0}")]
     NoAnswer(#[from] NodeError),
     /// There are no replicas.
     #[error("the configuration has no replicas")]
     NoReplicas,
-    /// An answer has no meaning.
+    /// A reply is malformed.
     #[error("malformed reply: {0}")]
     Answer(#[from] Malformed),
-    /// An answer does not fit the command.
+    /// A reply does not match the command.
     #[error("the reply {0:?} does not match the command")]
     Outcome(Outcome),
 }
 
 impl Client {
-    /// A client with an id that no other client has or had, which waits for each replica for `timeout`.
+    /// Creates a client that waits up to `timeout` for each replica. No other client, past or present, may have the
+    /// same `id`.
     pub fn new(id: u64, replicas: MapConfiguration, timeout: Duration) -> Self {
-        // Not all clients begin with the same replica.
+        // Spread the clients over the replicas.
         let replica = usize::try_from(id % 1024).unwrap_or_default();
         let session = Session {
             sequence: 0,
@@ -110,7 +111,7 @@ impl Client {
         }
     }
 
-    /// Writes a value if the one that is there is `expected`. Returns whether it was.
+    /// Writes a value if the current one is `expected`. Returns whether it matched.
     ///
     /// # Errors
     ///
@@ -133,7 +134,7 @@ impl Client {
         }
     }
 
-    /// Has each replica lead the command in turn, until one answers.
+    /// Sends the command to each replica in turn until one answers.
     async fn perform(&self, key: &str, operation: Operation) -> Result<Outcome, ClientError> {
         let mut session = self.state.lock().await;
         session.sequence += 1;

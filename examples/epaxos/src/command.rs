@@ -7,26 +7,26 @@ use std::sync::Arc;
 pub struct Command {
     /// The client, which has one command at a time.
     pub client: u64,
-    /// The client's number of the command. Numbers rise. A command that is proposed again keeps its number.
+    /// The client's increasing sequence number. A retried command keeps its number.
     pub sequence: u64,
-    /// The key that it is about.
+    /// The key to access.
     pub key: String,
-    /// What to do.
+    /// The operation to perform.
     pub operation: Operation,
 }
 
-/// What a command does to the value of its key.
+/// An operation on a key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Operation {
-    /// Returns it.
+    /// Reads the value.
     Get,
-    /// Replaces it.
+    /// Replaces the value.
     Put(String),
-    /// Replaces it if it is the expected one; `None` if there is none.
+    /// Replaces the value if it equals `expected`.
     CompareAndSwap {
-        /// What it has to be.
+        /// The required value, or `None` if the key must be absent.
         expected: Option<String>,
-        /// What it becomes.
+        /// The new value.
         new: String,
     },
 }
@@ -35,7 +35,7 @@ pub enum Operation {
 pub type Commands = Arc<[Command]>;
 
 impl Command {
-    /// How many bytes its texts have: about its size as a message.
+    /// Returns the total length of the command's strings in bytes, which approximates its encoded size.
     pub fn size(&self) -> usize {
         let of_operation = match &self.operation {
             Operation::Get => 0,
@@ -47,18 +47,18 @@ impl Command {
         self.key.len() + of_operation
     }
 
-    /// Whether it can change something.
+    /// Returns whether the command can modify the map.
     pub fn writes(&self) -> bool {
         self.operation != Operation::Get
     }
 
-    /// Whether the order of the two matters: they have the same key, and one writes.
+    /// Returns whether two commands interfere: they access the same key and at least one writes.
     pub fn interferes(&self, other: &Self) -> bool {
         self.key == other.key && (self.writes() || other.writes())
     }
 }
 
-/// Whether a command of the one batch interferes with one of the other.
+/// Returns whether any command in one batch interferes with any in the other.
 pub fn interfere(some: &[Command], others: &[Command]) -> bool {
     some.iter()
         .any(|one| others.iter().any(|other| one.interferes(other)))

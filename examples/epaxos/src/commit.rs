@@ -1,11 +1,11 @@
-//! Commit: the replicas learn what was chosen (figure 2 of the paper).
+//! Commit: the replicas learn the chosen value (figure 2 of the paper).
 
 use crate::flaw::Flaw;
 use crate::instance::InstanceId;
 use crate::record::{Record, Status, Value, Vote, Write};
 use crate::replica::{Refusal, Replica};
 
-/// Tells what was chosen for an instance.
+/// The Commit message, which announces an instance's chosen value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Commit {
     /// The instance.
@@ -15,7 +15,8 @@ pub struct Commit {
 }
 
 impl Replica {
-    /// Learns what was chosen. Returns nothing if that is known. If the write is lost, the replica learns it again.
+    /// Records the chosen value. Returns `None` if it was already known. If the write is lost, the replica learns the
+    /// value again.
     pub fn on_commit(&mut self, message: Commit) -> Option<Write> {
         let Commit { instance, value } = message;
         if self.committed(instance).is_some() {
@@ -28,9 +29,8 @@ impl Replica {
 
     /// Commits the value that this replica proposed, after a fast quorum has pre-accepted it.
     ///
-    /// It does so only while it is in the default ballot: a recovery that asked it before has decided that there was
-    /// no fast path. For the same reason the write has to be durable before anybody learns of the commit, also the
-    /// replica's own execution.
+    /// The replica must still be in the default ballot, because a recovery that has queried it has ruled out the fast
+    /// path. For the same reason, the write must be durable before the commit is announced or executed locally.
     ///
     /// # Errors
     ///

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
-/// A walk through a graph that finds its strongly connected components: Tarjan's algorithm ("Depth-first search and
-/// linear graph algorithms", 1972). It keeps its own stack, so that a long path does not overflow the thread's.
+/// A graph traversal that finds strongly connected components: Tarjan's algorithm ("Depth-first search and linear graph
+/// algorithms", 1972). It keeps its own stack, so that a long path does not overflow the thread's.
 #[derive(Debug)]
 pub(crate) struct Components<N> {
     seen: HashMap<N, Seen>,
@@ -16,25 +16,25 @@ pub(crate) struct Components<N> {
 
 #[derive(Clone, Copy, Debug)]
 enum Seen {
-    /// On the stack, at this place.
+    /// On the stack, at this position.
     At(usize),
-    /// In a component that was complete.
+    /// Part of a completed component.
     Done,
 }
 
 #[derive(Debug)]
 struct Visit<N> {
     node: N,
-    /// Its place on the stack.
+    /// Its position on the stack.
     at: usize,
-    /// The lowest place on the stack that it is known to reach.
+    /// The lowest position on the stack that it is known to reach.
     low: usize,
-    /// The nodes that it has edges to, and that are still to be looked at.
+    /// The successors still to visit.
     edges: std::vec::IntoIter<N>,
 }
 
 impl<N: Copy + Eq + Hash> Components<N> {
-    /// A walk that has not begun.
+    /// Creates an empty traversal.
     pub(crate) fn new() -> Self {
         Self {
             seen: HashMap::new(),
@@ -43,7 +43,7 @@ impl<N: Copy + Eq + Hash> Components<N> {
         }
     }
 
-    /// Begins the walk at `root`, which has these `edges`.
+    /// Starts the traversal at `root`, whose successors are `edges`.
     pub(crate) fn begin(&mut self, root: N, edges: Vec<N>) {
         let at = self.stack.len();
         self.stack.push(root);
@@ -56,8 +56,8 @@ impl<N: Copy + Eq + Hash> Components<N> {
         });
     }
 
-    /// The next component; those that it has edges to came before. `edges` gives the edges of each node that is
-    /// reached, or ends the walk. `None` once all nodes that the root reaches have been in a component.
+    /// Returns the next component in reverse topological order, or `None` once all nodes reachable from the root have
+    /// been returned. `edges` supplies each node's successors, or aborts the traversal with an error.
     pub(crate) fn next<E>(
         &mut self,
         edges: impl Fn(N) -> Result<Vec<N>, E>,
@@ -111,7 +111,7 @@ mod tests {
             .collect()
     }
 
-    /// Whether there is a path from each node to each other.
+    /// Returns the set of nodes reachable from each node.
     fn reachability(graph: &[Vec<usize>]) -> Vec<BTreeSet<usize>> {
         let reached_from = |root: usize| {
             let (mut reached, mut next) = (BTreeSet::from([root]), vec![root]);
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn components_are_the_nodes_that_reach_each_other_and_come_after_those_they_reach() {
+    fn components_are_strongly_connected_and_in_reverse_topological_order() {
         let mut rng = fastrand::Rng::with_seed(1);
         for _ in 0..500 {
             let nodes = rng.usize(1..9);

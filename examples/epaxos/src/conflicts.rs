@@ -1,4 +1,4 @@
-//! Which instances a replica knows interfere with a command.
+//! An index for finding the known instances that interfere with a command.
 
 use std::collections::HashMap;
 
@@ -7,10 +7,9 @@ use crate::command::Command;
 use crate::instance::InstanceId;
 use crate::record::Value;
 
-/// For each key, the attributes that new commands get from the instances that the replica knows.
+/// The attributes that new commands inherit from known instances, by key.
 ///
-/// Nothing is ever taken out: an instance whose commands were replaced by a no-op is a dependency that need not be
-/// there, and does no harm.
+/// Entries are never removed. An instance that became a no-op leaves a redundant but harmless dependency.
 #[derive(Debug, Default)]
 pub(crate) struct Conflicts {
     keys: HashMap<String, Accesses>,
@@ -24,7 +23,7 @@ struct Accesses {
 }
 
 impl Conflicts {
-    /// Notes that `instance` has this value. A value is noted again when its attributes have changed.
+    /// Records the value of `instance`. Called again whenever its attributes change.
     pub(crate) fn note(&mut self, instance: InstanceId, value: &Value) {
         for command in value.commands.iter() {
             let accesses = match self.keys.get_mut(&command.key) {
@@ -41,7 +40,7 @@ impl Conflicts {
         }
     }
 
-    /// Adds what the known instances demand of `commands`.
+    /// Updates `attributes` for the known instances that interfere with `commands`.
     pub(crate) fn constrain(&self, commands: &[Command], attributes: &mut Attributes) {
         let mut known = Attributes::default();
         for command in commands {

@@ -11,46 +11,45 @@ use crate::instance::InstanceId;
 use crate::map::{Map, Outcome};
 use crate::record::Value;
 
-/// How many instances are looked at after the first that is not committed, to report more such blockers at once.
+/// The number of instances to scan past the first uncommitted one, so that several blockers are reported at once.
 const LOOKAHEAD: usize = 1024;
 
-/// Executes committed instances, each after those that it depends on.
+/// Executes committed instances in dependency order.
 ///
-/// The instances that an instance reaches by dependencies are a graph. Its strongly connected components are executed
-/// in reverse topological order, and the instances of one component in the order of their `seq`. Only committed
-/// instances are looked at, whose values are the same at all replicas. So all execute interfering commands in the
-/// same order.
+/// The strongly connected components of an instance's dependency graph execute in reverse topological order, and the
+/// instances within a component in `seq` order. The graph contains only committed instances, whose values are the same
+/// everywhere, so all replicas execute interfering commands in the same order.
 #[derive(Debug, Default)]
 pub struct Execution {
     map: Map,
-    /// What has been committed, and not executed.
+    /// The instances that are committed but not yet executed.
     committed: HashMap<InstanceId, Value>,
     executed: HashMap<NodeId, Executed>,
-    /// The instances that could not be executed because of the one that is the key.
+    /// The blocked instances, keyed by their blocker.
     waiting: HashMap<InstanceId, Vec<InstanceId>>,
     flaw: Option<Flaw>,
 }
 
-/// Which instances of one replica have been executed.
+/// The executed instances of one replica.
 #[derive(Debug, Default)]
 struct Executed {
-    /// All up to this one.
+    /// All instances up to this number are executed.
     up_to: u64,
-    /// Those above.
+    /// The executed instances above `up_to`.
     beyond: BTreeSet<u64>,
 }
 
-/// What became possible because an instance was committed.
+/// The progress that a commit enabled.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     /// The instances that were executed, in their order, with the outcomes of their commands.
     pub executed: Vec<(InstanceId, Vec<Outcome>)>,
-    /// Instances that are not committed, and that others wait for. Whoever waits long recovers them.
+    /// Uncommitted instances that block execution. A replica recovers them after a timeout.
     pub blockers: Vec<InstanceId>,
 }
 
 impl Execution {
-    /// Nothing has been executed.
+    /// Creates the initial state.
     pub fn new(flaw: Option<Flaw>) -> Self {
         Self {
             flaw,
@@ -58,12 +57,12 @@ impl Execution {
         }
     }
 
-    /// Whether an instance has been committed here, and perhaps executed.
+    /// Returns whether an instance has been committed here, and perhaps executed.
     pub fn is_committed(&self, instance: InstanceId) -> bool {
         self.committed.contains_key(&instance) || self.is_executed(instance)
     }
 
-    /// Learns of a durable commit, and executes what is possible.
+    /// Records a durable commit and executes every instance that it unblocks.
     pub fn commit(&mut self, instance: InstanceId, value: Value) -> Progress {
         let mut progress = Progress::default();
         if self.is_committed(instance) {
@@ -77,7 +76,7 @@ impl Execution {
         progress
     }
 
-    /// Executes `root` after all that it reaches, as far as that is committed.
+    /// Executes the transitive dependencies of `root` and then `root` itself, as far as they are committed.
     fn execute(&mut self, root: InstanceId, progress: &mut Progress) {
         let mut components = Components::new();
         let begun = self
@@ -100,7 +99,7 @@ impl Execution {
         }
     }
 
-    /// The instances that `instance` has to wait for, or some that are not committed.
+    /// Returns the instances that `instance` must wait for, or fails with some that are uncommitted.
     fn dependencies(&self, instance: InstanceId) -> Result<Vec<InstanceId>, Vec<InstanceId>> {
         let (mut edges, mut blockers, mut looked) = (Vec::new(), Vec::new(), 0);
         let Some(value) = self.committed.get(&instance) else {
@@ -216,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cycle_is_executed_in_the_order_of_seq_after_what_it_depends_on() {
+    fn cycle_executes_in_seq_order_after_its_dependencies() {
         let (a, b, c) = (instance(1, 1), instance(2, 1), instance(3, 1));
         let mut execution = Execution::new(None);
         let progress = execution.commit(a, put("k", 3, &[b]));
@@ -239,7 +238,7 @@ mod tests {
         assert_eq!(progress.blockers, earlier);
         execution.commit(instance(1, 3), put("k", 3, &[]));
         execution.commit(instance(1, 2), Value::no_op());
-        // This one depends on what does not interfere, and is not committed.
+        // This command depends on an uncommitted instance, but does not interfere with the others.
         let other = put("l", 1, &[instance(3, 1)]);
         let progress = execution.commit(instance(1, 1), other);
         assert_eq!(executed(&progress), [instance(2, 1)]);

@@ -1,23 +1,23 @@
-//! Bugs on demand.
+//! Protocol bugs that tests can inject.
 
-/// A rule of the protocol to break, so that tests can show that their checks notice it.
+/// A deliberate protocol violation. Tests inject it to show that their checks detect it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
-    /// A fast quorum has one replica less.
+    /// A fast quorum has one replica too few.
     SmallerFastQuorum,
     /// Replicas pre-accept and accept in ballots lower than the one that they have joined.
     BallotsUnchecked,
-    /// A record has one ballot: to join a ballot makes the vote one of that ballot.
+    /// A record has a single ballot, so joining a ballot promotes the old vote to it.
     SingleBallot,
-    /// The slow path does not merge what the replies add to the attributes.
+    /// The slow path does not merge the attributes from the replies.
     RepliesNotMerged,
-    /// Recovery does not look at accepted values.
+    /// Recovery ignores accepted values.
     AcceptedIgnored,
     /// Recovery prefers an accepted value to votes in higher ballots.
     AcceptedFirst,
     /// Recovery counts the leader's own vote among the pre-accepted values that prove a majority.
     LeaderCounted,
-    /// The leader commits on the fast path without a look at the ballot that it has joined since.
+    /// The leader commits on the fast path even after joining a higher ballot.
     FastUnchecked,
     /// The leader announces a fast commit without writing it to disk.
     FastVolatile,

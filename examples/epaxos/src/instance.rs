@@ -4,12 +4,12 @@ use std::fmt;
 
 use gorums_runtime::NodeId;
 
-/// An instance `L.i`: the place number `i`, from 1 on, of those that the replica `L` owns.
+/// An instance `L.i`: slot `i`, counting from 1, in the sequence owned by replica `L`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct InstanceId {
     /// Its owner: the command leader, unless it fails.
     pub replica: NodeId,
-    /// Its number among the owner's.
+    /// The slot in the owner's sequence.
     pub number: u64,
 }
 

@@ -19,19 +19,19 @@ use crate::pre_accept::{Phase1, PreAccepted};
 use crate::proposal::Proposal;
 use crate::replica::Refusal;
 
-/// How many commands an instance has at most.
+/// The maximum number of commands in an instance.
 const BATCH: usize = 256;
 
-/// How many bytes these may have together, far from the limit of a message.
+/// The maximum total size of an instance's commands, well below the message size limit.
 pub(crate) const BATCH_BYTES: usize = 1 << 20;
 
-/// How long a call may take. Replicas that answer later help no more.
+/// The timeout of each call. Later replies are ignored.
 pub(crate) const TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How long the leader waits for a fast quorum, if a majority has replied.
+/// How long the leader waits for a fast quorum once a majority has replied.
 const PATIENCE: Duration = Duration::from_millis(20);
 
-/// Why a leader could not commit its instance.
+/// The reason a leader could not commit its instance.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Stopped {
     #[error("preempted by ballot {0}")]
@@ -47,8 +47,8 @@ pub(crate) enum Stopped {
 }
 
 impl Node {
-    /// Leads the commands of clients until the replica is gone, or its disk fails. Commands that arrive while an
-    /// instance is written to disk are the batch of the next one.
+    /// Leads client commands until the replica is dropped or its disk fails. Commands that arrive while an instance is
+    /// being persisted form the next batch.
     pub(crate) async fn lead_all(node: Weak<Self>, mut waiting: mpsc::Receiver<Request>) {
         let mut queue = Vec::new();
         while waiting.recv_many(&mut queue, BATCH).await > 0 {
@@ -62,7 +62,7 @@ impl Node {
         }
     }
 
-    /// Gives commands an instance of this replica.
+    /// Assigns commands to this replica's next instance.
     async fn propose(&self, requests: Vec<Request>) -> Result<Proposal, DiskFailed> {
         let (pre_accept, durable) = {
             let mut state = self.state();
@@ -76,7 +76,7 @@ impl Node {
         Ok(pre_accept)
     }
 
-    /// Commits an instance of this replica, or recovers it like one of another replica.
+    /// Commits one of this replica's instances, falling back to ordinary recovery.
     async fn lead(self: Arc<Self>, pre_accept: Proposal) {
         let instance = pre_accept.instance;
         let committed = match self.phase_1(&pre_accept).await {
@@ -89,8 +89,8 @@ impl Node {
         }
     }
 
-    /// Phase 1: has a majority pre-accept the commands. Returns their final attributes, or `None` if those that were
-    /// proposed are final by the fast path.
+    /// Phase 1: runs PreAccept at a majority. Returns the final attributes, or `None` if the proposed ones are final by
+    /// the fast path.
     pub(crate) async fn phase_1(
         &self,
         pre_accept: &Proposal,
@@ -102,7 +102,7 @@ impl Node {
         let mut impatient = false;
         let decision = loop {
             tokio::select! {
-                // So that a simulation depends on its seed alone.
+                // Keeps simulations deterministic.
                 biased;
                 response = responses.next() => match response {
                     Some((from, reply)) => {
@@ -117,7 +117,7 @@ impl Node {
                 break decision;
             }
         };
-        // Replicas that lag pre-accept all the same.
+        // Let the stragglers pre-accept in the background.
         responses.let_go();
         match decision {
             Phase1::Fast => Ok(None),
@@ -126,7 +126,7 @@ impl Node {
         }
     }
 
-    /// Commits what this replica has proposed.
+    /// Commits this replica's proposal on the fast path.
     async fn commit_fast(self: &Arc<Self>, instance: InstanceId) -> Result<(), Stopped> {
         let (commit, durable) = {
             let mut state = self.state();
@@ -139,7 +139,7 @@ impl Node {
         Ok(())
     }
 
-    /// Phase 2: has a majority accept the commands of a proposal with these attributes, and commits them.
+    /// Phase 2: runs Paxos-Accept for the proposal's commands with these attributes, and commits them.
     pub(crate) async fn phase_2(
         self: &Arc<Self>,
         mut proposal: Proposal,
@@ -158,18 +158,18 @@ impl Node {
         Ok(())
     }
 
-    /// Tells all replicas what was chosen.
+    /// Announces the chosen value to all replicas.
     pub(crate) fn tell(self: &Arc<Self>, commit: Commit) {
         self.members.commit(commit.clone().into()).detach();
         self.commit(commit);
     }
 
-    /// Learns what a majority has chosen.
+    /// Records a value that a majority has chosen.
     pub(crate) fn commit(self: &Arc<Self>, commit: Commit) {
         {
             let mut state = self.state();
             let write = state.replica.on_commit(commit.clone());
-            // Nothing waits for it: the majority remembers.
+            // No need to wait for the write: the value is durable at a majority.
             drop(write.map(|write| self.write(Some(write))));
         }
         self.learn(commit);

@@ -1,4 +1,4 @@
-//! The command line of the map.
+//! The command-line interface.
 
 mod prompt;
 

@@ -4,12 +4,11 @@ use std::collections::HashMap;
 
 use crate::command::{Command, Operation};
 
-/// A map of keys to values, as the commands that were executed so far have left it.
+/// The key-value state produced by the commands executed so far.
 ///
-/// A command may be in several instances, because its client or its leader has proposed it again after a reply was
-/// lost. The first that is executed counts. So that all replicas agree on it, each key remembers the last command of
-/// each client that wrote it: commands on different keys do not interfere, and replicas execute them in different
-/// orders.
+/// A command can appear in several instances if its client or leader retried after a lost reply. Only its first
+/// execution counts. Each key remembers every client's last write to it. This is tracked per key because commands on
+/// different keys do not interfere, so replicas may execute them in different orders.
 #[derive(Debug, Default)]
 pub struct Map {
     keys: HashMap<String, Entry>,
@@ -18,11 +17,11 @@ pub struct Map {
 #[derive(Debug, Default)]
 struct Entry {
     value: Option<String>,
-    /// The number and the outcome of the last command of each client that wrote here.
+    /// The sequence number and outcome of each client's last write to this key.
     last: HashMap<u64, (u64, Outcome)>,
 }
 
-/// What a client is told of its command.
+/// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// The value that was read.
@@ -31,12 +30,12 @@ pub enum Outcome {
     Written,
     /// Whether the value was swapped.
     Swapped(bool),
-    /// The client has gone on to another command on this key, so that this one has no effect if it had none before.
+    /// The client has since issued a later command on this key, so this one has no further effect.
     Superseded,
 }
 
 impl Map {
-    /// Executes a command, unless that has happened.
+    /// Executes a command, unless it is a duplicate.
     pub fn execute(&mut self, command: &Command) -> Outcome {
         if let Operation::Get = command.operation {
             let entry = self.keys.get(&command.key);
@@ -108,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_that_comes_after_a_later_one_of_its_client_has_no_effect() {
+    fn superseded_command_has_no_effect() {
         let mut map = Map::default();
         assert_eq!(map.execute(&put(1, 2, "new")), Outcome::Written);
         assert_eq!(map.execute(&put(1, 1, "old")), Outcome::Superseded);

@@ -22,25 +22,25 @@ use crate::record::{Value, Write};
 use crate::replica::Replica;
 use crate::wire::{Malformed, from_disk, to_disk};
 
-/// How many commands may wait for an instance.
+/// The maximum number of commands waiting for an instance.
 const WAITING: usize = 1024;
 
-/// A member of the system, from which its server is made.
+/// A member of the system, which provides the services of one replica.
 ///
-/// Clones are the same member. Its work ends with the last of them.
+/// Clones refer to the same member. It stops when the last clone is dropped.
 #[derive(Clone, Debug)]
 pub struct Member(pub(crate) Arc<Node>);
 
-/// Why a replica does not start.
+/// An error starting a replica.
 #[derive(Debug, thiserror::Error)]
 pub enum MemberError {
-    /// There is no quorum system.
+    /// The members do not form a valid quorum system.
     #[error(transparent)]
     Quorums(#[from] NotOdd),
-    /// Its state cannot be read.
+    /// The stored state cannot be read.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// Its state was not written by a replica.
+    /// The stored state is malformed.
     #[error("invalid record on disk: {0}")]
     Record(#[from] Malformed),
 }
@@ -56,17 +56,17 @@ pub(crate) struct Node {
     state: Mutex<State>,
 }
 
-/// What has to change together.
+/// State that must be updated atomically.
 pub(crate) struct State {
     pub(crate) replica: Replica,
     pub(crate) execution: Execution,
-    /// The clients that wait for an instance of this replica, each with the place of its command in the batch.
+    /// The clients that wait for an instance of this replica, each with the index of its command in the batch.
     pub(crate) clients: HashMap<InstanceId, Vec<(usize, Request)>>,
     /// The instances that this replica recovers, or will if they stay uncommitted.
     pub(crate) recovering: HashSet<InstanceId>,
 }
 
-/// A command whose client waits.
+/// A command with a waiting client.
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) command: Command,
@@ -74,7 +74,7 @@ pub(crate) struct Request {
 }
 
 impl Member {
-    /// The replica of a system that has its state on `disk`.
+    /// Starts a replica of `system` with its state on `disk`.
     ///
     /// # Errors
     ///
@@ -87,7 +87,7 @@ impl Member {
         Self::with_flaw(system, disk, None)
     }
 
-    /// A replica that makes a mistake, for tests.
+    /// Starts a replica with an injected protocol bug, for tests.
     ///
     /// # Errors
     ///
@@ -130,7 +130,7 @@ impl Member {
         Ok(Self(node))
     }
 
-    /// What the replica serves: the others, and its clients.
+    /// Returns the peer and client services.
     pub fn services(self) -> Router {
         Router::new()
             .add_replica(ConsensusReplicaServer::new(self.clone()))
@@ -150,8 +150,8 @@ impl Node {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Begins to write what a step has changed. Call it with the state locked, so that writes have the order of
-    /// steps. Without a write, the returned future waits for the earlier ones.
+    /// Starts persisting a step's changes. Call it with the state locked, so that writes stay in step order. Without a
+    /// write, the returned future waits for the earlier ones.
     pub(crate) fn write(&self, write: Option<Write>) -> Durable {
         let batch = Batch::new();
         self.disk.commit(match write.map(to_disk) {
@@ -160,7 +160,7 @@ impl Node {
         })
     }
 
-    /// Learns of a commit that cannot be lost any more: executes what is possible, and answers clients.
+    /// Handles a durable commit: executes the unblocked instances and answers their clients.
     pub(crate) fn learn(self: &Arc<Self>, commit: Commit) {
         let mut state = self.state();
         let Commit { instance, value } = commit;
@@ -174,7 +174,7 @@ impl Node {
             let requests = state.clients.remove(&instance).into_iter().flatten();
             for (place, request) in requests {
                 if let Some(outcome) = outcomes.get(place) {
-                    // A client that has gone away does not mind.
+                    // The client may have cancelled.
                     let _ = request.reply.send(outcome.clone());
                 }
             }
@@ -186,18 +186,18 @@ impl Node {
         }
     }
 
-    /// Answers those clients that learn nothing from the execution of their commands. Returns the others.
+    /// Answers the requests whose results do not depend on execution, and returns the rest.
     ///
-    /// Commands that the instance does not hold get another one: it may have become a no-op, or, if this replica has lost its
-    /// state, have been given away before.
+    /// Commands missing from the committed value are proposed again. The instance may have become a no-op or, if this
+    /// replica lost its state, may have been used before.
     fn committed(&self, value: &Value, requests: Vec<(usize, Request)>) -> Vec<(usize, Request)> {
         let mut waiting = Vec::new();
         for (place, request) in requests {
             if value.commands.get(place) != Some(&request.command) {
-                // If there is no room, the client has to try again.
+                // If the queue is full, the client must retry.
                 let _ = self.proposals.try_send(request);
             } else if let Operation::Put(_) = request.command.operation {
-                // A client that has gone away does not mind.
+                // The client may have cancelled.
                 let _ = request.reply.send(Outcome::Written);
             } else {
                 waiting.push((place, request));

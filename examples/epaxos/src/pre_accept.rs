@@ -1,4 +1,4 @@
-//! Phase 1: the replicas add to the attributes of commands what they know (figure 2 of the paper).
+//! Phase 1: the replicas update the attributes of commands (figure 2 of the paper).
 
 use gorums_runtime::NodeId;
 use gorums_runtime::quorum::{Quorums, Verdict, Votes};
@@ -11,11 +11,11 @@ use crate::record::{Status, Value, Write};
 use crate::replica::{Refusal, Replica};
 
 impl Replica {
-    /// Votes for the commands of a PreAccept. The reply has their attributes, with what was missing.
+    /// Handles PreAccept: votes for the commands and returns their updated attributes.
     ///
     /// # Errors
     ///
-    /// If the replica does not take part.
+    /// If the replica rejects the message.
     pub fn on_pre_accept(
         &mut self,
         message: Proposal,
@@ -47,30 +47,30 @@ impl Replica {
     }
 }
 
-/// The replies to a PreAccept, as the leader counts them.
+/// The leader's tally of PreAccept replies.
 #[derive(Debug)]
 pub struct PreAccepted<'a> {
     proposed: &'a Proposal,
     union: Attributes,
     replied: Votes<&'a Quorums<NodeId>>,
-    /// Yes are the replies with the attributes that the leader proposed.
+    /// A reply counts as yes if it has the attributes that the leader proposed.
     unchanged: Votes<&'a Quorums<NodeId>>,
     merges: bool,
 }
 
-/// What the leader does next.
+/// The leader's next step after phase 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Phase1 {
     /// Commit the value that was proposed: the fast path.
     Fast,
     /// Have a majority accept the commands with these attributes: the slow path.
     Slow(Attributes),
-    /// Give up: no majority will reply.
+    /// Abort: no majority will reply.
     Impossible,
 }
 
 impl<'a> PreAccepted<'a> {
-    /// No replies yet.
+    /// Creates an empty tally.
     pub fn new(proposed: &'a Proposal, quorums: &'a EPaxosQuorums, flaw: Option<Flaw>) -> Self {
         Self {
             proposed,
@@ -81,12 +81,12 @@ impl<'a> PreAccepted<'a> {
         }
     }
 
-    /// Counts a replica's reply, or that it failed or refused.
+    /// Counts a replica's reply. `None` is a failure or a rejection.
     ///
-    /// The fast path is for the default ballot, and for replies with the very attributes that the leader proposed. In
+    /// The fast path requires the default ballot and replies with exactly the attributes that the leader proposed. In
     /// the paper they need only be equal to each other, which suffices because it sends the PreAccepts to one fast
     /// quorum. Here they go to all; of three replicas, the two that survive the leader could then have different
-    /// attributes, and would not know with which of them the leader has committed.
+    /// attributes, and would not know which ones the leader has committed.
     pub fn count(&mut self, from: NodeId, reply: Option<&Attributes>) {
         let Some(attributes) = reply else {
             self.replied.no(&from);
@@ -105,7 +105,8 @@ impl<'a> PreAccepted<'a> {
         }
     }
 
-    /// What the replies so far decide. A leader that does not wait any longer for the fast path is `impatient`.
+    /// Returns the decision, if the replies so far suffice. `impatient` means that the leader has stopped waiting for a
+    /// fast quorum.
     pub fn decision(&self, impatient: bool) -> Option<Phase1> {
         match (self.unchanged.verdict(), self.replied.verdict()) {
             (_, Verdict::Impossible) => Some(Phase1::Impossible),
@@ -144,7 +145,7 @@ mod tests {
         Attributes { seq: 8, deps }
     }
 
-    /// What the leader of `replicas` decides, given the replies of the first ones. `None` is a replica that failed.
+    /// Returns the leader's decision after the first of `replicas` have replied. `None` is a replica that failed.
     fn decision(
         replicas: u32,
         proposed: &Proposal,
@@ -161,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn all_replicas_but_one_take_the_fast_path() {
+    fn fast_path_needs_all_replicas_but_one() {
         let proposed = proposal();
         let same = Some(proposed.value.attributes.clone());
         let same = |replies| vec![same.clone(); replies];
@@ -186,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn an_impatient_leader_is_content_with_a_majority() {
+    fn majority_suffices_after_the_fast_path_timeout() {
         let proposed = proposal();
         let same = proposed.value.attributes.clone();
         let replies = vec![Some(same.clone()); 3];
@@ -199,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_majority_the_leader_gives_up() {
+    fn leader_aborts_without_a_majority() {
         let proposed = proposal();
         let replies = [None, None];
         let decided = decision(3, &proposed, &replies, false);
@@ -217,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_adds_what_it_knows_once() {
+    fn replica_updates_attributes_only_once() {
         let mut replica = Replica::new(NodeId::new(2), [], None);
         let first = replica.propose(put(2)).0;
         let second = proposal();
@@ -226,13 +227,13 @@ mod tests {
         let deps = [(first.instance.replica, 1)].into();
         assert_eq!(attributes, Attributes { seq: 2, deps });
         assert!(write.is_some());
-        // What it learns later does not change its vote.
+        // Later instances do not change the vote.
         replica.propose(put(3));
         assert_eq!(replica.on_pre_accept(second), Ok((attributes, None)));
     }
 
     #[test]
-    fn a_replica_refuses_lower_ballots_earlier_phases_and_what_is_committed() {
+    fn replica_rejects_lower_ballots_earlier_phases_and_committed_instances() {
         let mut replica = Replica::new(NodeId::new(2), [], None);
         let proposed = proposal();
         let Proposal {

@@ -10,7 +10,7 @@ use crate::quorums::EPaxosQuorums;
 use crate::record::{Record, Status, Value, Vote, Write};
 use crate::replica::Replica;
 
-/// Asks the replicas to join a ballot, and for what they have voted for in lower ones.
+/// The Prepare message, which asks replicas to join a ballot and report their votes from lower ballots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Prepare {
     /// The instance.
@@ -20,8 +20,8 @@ pub struct Prepare {
 }
 
 impl Replica {
-    /// Joins a new ballot for an instance, to recover it. The write is durable before the Prepares leave, so that the
-    /// replica never leads the same ballot twice. `above` is the highest ballot that it has heard of.
+    /// Joins a new ballot for an instance, to recover it. The write is durable before the Prepares are sent, so that
+    /// the replica never leads the same ballot twice. `above` is the highest ballot that it has seen.
     pub fn recover(&mut self, instance: InstanceId, above: Ballot) -> (Prepare, Option<Write>) {
         let bal = self.record(instance).map(|record| record.bal);
         let ballot = bal.map_or(above, |bal| bal.max(above)).next_of(self.id());
@@ -48,12 +48,12 @@ impl Replica {
     }
 }
 
-/// How a recovery goes on.
+/// The next step of a recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Recovery {
     /// A replica has joined this ballot, which is higher.
     Outbid(Ballot),
-    /// This value was chosen: tell everybody.
+    /// This value was chosen: announce it to all replicas.
     Commit(Value),
     /// Phase 2: this value may have been chosen, or nothing has.
     Accept(Value),
@@ -61,11 +61,10 @@ pub enum Recovery {
     PreAccept(Commands),
 }
 
-/// What to do given the promises so far; `None` while they are too few.
+/// Returns the next step, or `None` if there are too few promises so far.
 ///
-/// The votes that count are those in the highest ballot of all, as in the paper. This holds whatever their
-/// phases: an accepted value does not win against a vote in phase 1 of a higher ballot. See [the
-/// proof](crate#recovery).
+/// Only the votes in the highest ballot count, as in the paper. This holds regardless of phase: an accepted value does
+/// not win against a vote in phase 1 of a higher ballot. See [the proof](crate#recovery).
 pub fn recovery(
     prepare: &Prepare,
     promises: &[(NodeId, Record)],
@@ -103,7 +102,7 @@ pub fn recovery(
     let Some((_, best)) = best else {
         return Some(Recovery::Accept(Value::no_op()));
     };
-    // The leader's own vote says nothing: if it had committed, it would say so.
+    // The command leader's vote is not evidence of a fast commit, since it would have reported that commit.
     let leader = prepare.instance.replica;
     let unchanged = votes().filter(|(from, vote)| {
         (*from != leader || flaw == Some(Flaw::LeaderCounted))
@@ -139,7 +138,7 @@ mod tests {
         }
     }
 
-    /// A value that `seq` tells from others.
+    /// Returns a value identified by `seq`.
     fn value(seq: u64) -> Value {
         let command = Command {
             client: 1,
@@ -166,7 +165,7 @@ mod tests {
         })
     }
 
-    /// What the votes of the replicas of a five decide.
+    /// Returns the recovery decision for these votes in a cluster of five.
     fn recover(votes: &[(u32, Option<Vote>)]) -> Option<Recovery> {
         let quorums = EPaxosQuorums::new((1..=5).map(NodeId::new), None);
         let records = votes.iter().map(|(from, vote)| {
@@ -184,7 +183,7 @@ mod tests {
     const UNCHANGED: Status = Status::PreAccepted { unchanged: true };
 
     #[test]
-    fn a_majority_is_waited_for_unless_one_knows_the_outcome() {
+    fn recovery_waits_for_a_majority_or_a_commit() {
         assert_eq!(recover(&[(2, None), (3, None)]), None);
         let committed = vote(0, Status::Committed, 1);
         let commit = Some(Recovery::Commit(value(1)));
@@ -192,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn the_highest_ballot_counts_and_in_it_the_later_phase() {
+    fn highest_ballot_wins_then_latest_phase() {
         let votes = [
             (2, vote(1, Status::Accepted, 1)),
             (3, vote(2, CHANGED, 2)),
@@ -211,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_have_taken_the_fast_path_is_accepted() {
+    fn possible_fast_path_value_is_accepted() {
         let unchanged = || vote(0, UNCHANGED, 1);
         let votes = [(2, unchanged()), (3, vote(0, CHANGED, 2)), (4, unchanged())];
         assert_eq!(recover(&votes), Some(Recovery::Accept(value(1))));
@@ -229,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn an_instance_that_nobody_has_seen_becomes_a_no_op() {
+    fn unseen_instance_becomes_a_no_op() {
         let no_op = Some(Recovery::Accept(Value::no_op()));
         assert_eq!(recover(&[(1, None), (3, None), (5, None)]), no_op);
     }

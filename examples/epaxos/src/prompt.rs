@@ -10,7 +10,7 @@ use gorums_runtime::Manager;
 use harness::prompt::{self, Answering, Called, CommandError, PromptError};
 use tokio::runtime::Runtime;
 
-/// The commands and what they do.
+/// The commands and their help texts.
 const COMMANDS: [(&str, &str); 5] = [
     ("get KEY", "print the value of a key"),
     (
@@ -22,7 +22,7 @@ const COMMANDS: [(&str, &str); 5] = [
     ("help", "print this list"),
 ];
 
-/// Why a command fails.
+/// An error from a prompt command.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error(transparent)]
@@ -39,15 +39,15 @@ impl prompt::Failure for Failure {
     }
 }
 
-/// Runs the commands on standard input, with the replicas of `manager`. Each replica is waited for `timeout`.
+/// Runs the commands on standard input, with the replicas of `manager`. Waits up to `timeout` for each replica.
 pub(crate) fn run(
     runtime: &Runtime,
     manager: &Manager,
     timeout: Duration,
 ) -> Result<ExitCode, PromptError> {
     let replicas = MapConfiguration::new(manager.configuration());
-    // The commands of clients with one id would be taken for each other's. Of 2^64 ids, two are not drawn alike by
-    // chance.
+    // Commands of clients that share an id would be mistaken for duplicates. Random 64-bit ids make a collision
+    // negligible.
     let client = Client::new(fastrand::u64(..), replicas, timeout);
     let welcome = format!("{} replicas", manager.configuration().size());
     let called = Called::new(manager, "replica");

@@ -8,21 +8,21 @@ use crate::flaw::Flaw;
 /// The quorums of `n = 2F + 1` replicas.
 #[derive(Clone, Debug)]
 pub struct EPaxosQuorums {
-    /// `F + 1` replicas. Of PreAccept on the slow path, Accept and Prepare.
+    /// `F + 1` replicas. Used for PreAccept on the slow path, Accept and Prepare.
     pub(crate) slow: Quorums<NodeId>,
-    /// `2F` replicas, one of which is the leader: all but one. Of PreAccept on the fast path.
+    /// `2F` replicas, one of which is the leader: all but one. Used for PreAccept on the fast path.
     pub(crate) fast: Quorums<NodeId>,
-    /// `F`: how many may fail.
+    /// `F`: the number of failures tolerated.
     pub(crate) faults: usize,
 }
 
-/// There is no quorum system of so many replicas.
+/// An error for a number of replicas that is even or less than 3.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("EPaxos needs an odd number of replicas, at least 3, but got {0}")]
 pub struct NotOdd(pub usize);
 
 impl EPaxosQuorums {
-    /// The quorums of these replicas.
+    /// Creates the quorums of these replicas.
     ///
     /// # Errors
     ///
@@ -46,7 +46,7 @@ impl EPaxosQuorums {
         Ok(Self { slow, fast, faults })
     }
 
-    /// The replicas.
+    /// Returns the replicas.
     pub fn replicas(&self) -> &[NodeId] {
         self.slow.nodes()
     }

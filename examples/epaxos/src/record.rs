@@ -1,11 +1,11 @@
-//! What a replica knows about an instance.
+//! Per-instance replica state.
 
 use crate::attributes::Attributes;
 use crate::ballot::Ballot;
 use crate::command::Commands;
 use crate::instance::InstanceId;
 
-/// What is agreed upon for an instance: commands with their attributes.
+/// The value of an instance: commands with their attributes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Value {
     /// `γ`.
@@ -15,7 +15,7 @@ pub struct Value {
 }
 
 impl Value {
-    /// What becomes of an instance that nobody has seen. It interferes with nothing.
+    /// Returns the no-op that recovery proposes for an unseen instance. It interferes with nothing.
     pub fn no_op() -> Self {
         Self {
             commands: Commands::from([]),
@@ -24,17 +24,17 @@ impl Value {
     }
 }
 
-/// What a replica knows about an instance, and has promised.
+/// A replica's promise and vote for an instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// The ballot that it joined last: it refuses the messages of lower ones.
+    /// The last ballot joined. The replica rejects messages from lower ballots.
     pub bal: Ballot,
-    /// What it voted for last.
+    /// The latest vote.
     pub vote: Option<Vote>,
 }
 
 impl Record {
-    /// What a replica knows about an instance that it has not seen.
+    /// Returns the record of an instance that the replica has not seen.
     pub fn unseen(instance: InstanceId) -> Self {
         Self {
             bal: Ballot::default_of(instance),
@@ -48,16 +48,16 @@ impl Record {
 pub struct Vote {
     /// The ballot of the vote.
     ///
-    /// It is not that of the record: to join a ballot is not to vote in it. A recovery that takes an old vote for a
-    /// vote in the ballot that its voter joined since can prefer it to one that was chosen in between (Sutra 2020).
+    /// This is separate from the record's ballot, because joining a ballot is not voting in it. A recovery that
+    /// confuses the two can prefer an old vote to a value chosen in between (Sutra 2020).
     pub vbal: Ballot,
-    /// In which phase.
+    /// The phase of the vote.
     pub status: Status,
-    /// For what.
+    /// The value voted for.
     pub value: Value,
 }
 
-/// How far a value has come at a replica.
+/// The phase that a value has reached at a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Status {
     /// In phase 1.
@@ -71,5 +71,5 @@ pub enum Status {
     Committed,
 }
 
-/// A record that has to be durable before what depends on it leaves the replica.
+/// A record that must be durable before any message that depends on it is sent.
 pub type Write = (InstanceId, Record);

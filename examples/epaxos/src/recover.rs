@@ -16,19 +16,19 @@ use crate::prepare::{Recovery, recovery};
 use crate::proposal::Proposal;
 use crate::record::{Record, Value};
 
-/// How long an instance that others wait for may stay uncommitted, at least, and up to twice as long: replicas that
-/// recover the same instance should not outbid each other.
+/// The minimum delay before recovering an instance that blocks others. The actual delay is up to twice as long, so that
+/// competing recoveries do not preempt each other.
 const PATIENCE: Duration = Duration::from_millis(150);
 
 impl Node {
-    /// Recovers an instance, unless it is committed in time or this is under way.
+    /// Recovers an instance, unless it is committed in time or already being recovered.
     pub(crate) fn recover_unless_committed(self: &Arc<Self>, instance: InstanceId) {
         if self.state().recovering.insert(instance) {
             tokio::spawn(Self::recover_late(Arc::downgrade(self), instance));
         }
     }
 
-    /// Tries to recover an instance until it is committed, the replica is gone, or its disk fails.
+    /// Tries to recover an instance until it is committed, the replica is dropped, or its disk fails.
     pub(crate) async fn recover_late(node: Weak<Self>, instance: InstanceId) {
         let mut above = Ballot::default_of(instance);
         loop {
@@ -44,7 +44,7 @@ impl Node {
             match node.recover(instance, above).await {
                 Err(Stopped::Disk(_)) => return,
                 Err(Stopped::Outbid(by)) => above = by,
-                // Other failures may pass.
+                // Other failures may be transient.
                 Err(_) | Ok(()) => {}
             }
         }

@@ -1,4 +1,4 @@
-//! A replica: what it knows about each instance.
+//! A replica's protocol state.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use crate::instance::InstanceId;
 use crate::proposal::Proposal;
 use crate::record::{Record, Status, Value, Vote, Write};
 
-/// What a replica knows about each instance: the paper's `cmds`. It takes steps; it does no I/O.
+/// A replica's records of all instances: the paper's `cmds`. A state machine without I/O.
 ///
-/// A step that changes a record returns it as a [`Write`]. What the step returns besides, a reply or a message, may
-/// leave the replica only when this write, and all of earlier steps, are durable. A crash may undo all others.
+/// A step that changes a record returns it as a [`Write`]. The step's reply or message may be sent only once that write
+/// and all earlier ones are durable. A crash may undo any write that is not yet durable.
 ///
 /// The steps are in one file for each phase: `pre_accept`, `accept`, `commit` and `prepare`.
 #[derive(Debug)]
@@ -25,24 +25,24 @@ pub struct Replica {
     id: NodeId,
     records: HashMap<InstanceId, Record>,
     conflicts: Conflicts,
-    /// The highest instance of its own.
+    /// The number of this replica's latest instance.
     latest: u64,
     pub(crate) flaw: Option<Flaw>,
 }
 
-/// Why a replica does not take part in a step.
+/// The reason a replica rejects a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// It has joined a higher ballot, or has voted in a later phase of this one.
     #[error("the replica has joined ballot {0}")]
     Joined(Ballot),
-    /// It knows the outcome.
+    /// The instance is already committed.
     #[error("the instance is committed")]
     Committed,
 }
 
 impl Replica {
-    /// The replica `id` with the records that are durable.
+    /// Restores replica `id` from its durable records.
     pub fn new(id: NodeId, records: impl IntoIterator<Item = Write>, flaw: Option<Flaw>) -> Self {
         let mut replica = Self {
             id,
@@ -57,31 +57,31 @@ impl Replica {
         replica
     }
 
-    /// Its id.
+    /// Returns the replica's id.
     pub fn id(&self) -> NodeId {
         self.id
     }
 
-    /// What it knows about an instance; `None` if it has not heard of it.
+    /// Returns the record of an instance, or `None` if the instance is unknown.
     pub fn record(&self, instance: InstanceId) -> Option<&Record> {
         self.records.get(&instance)
     }
 
-    /// The instances that it has heard of, in no order.
+    /// Returns the known instances in arbitrary order.
     pub fn instances(&self) -> impl Iterator<Item = (InstanceId, &Record)> {
         self.records
             .iter()
             .map(|(instance, record)| (*instance, record))
     }
 
-    /// What was chosen for an instance, if the replica knows.
+    /// Returns an instance's chosen value, if known.
     pub fn committed(&self, instance: InstanceId) -> Option<&Value> {
         let vote = self.records.get(&instance)?.vote.as_ref()?;
         (vote.status == Status::Committed).then_some(&vote.value)
     }
 
-    /// Phase 1 at the leader: gives `commands` the next of its instances, and votes for them. Because the vote is
-    /// durable before the PreAccepts leave, no other commands ever get the same instance.
+    /// Phase 1 at the leader: assigns `commands` to its next instance, and votes for them. Because the vote is durable
+    /// before the PreAccepts are sent, no other commands ever get the same instance.
     pub fn propose(&mut self, commands: Vec<Command>) -> (Proposal, Option<Write>) {
         let instance = InstanceId {
             replica: self.id,
@@ -99,7 +99,7 @@ impl Replica {
         (pre_accept, write)
     }
 
-    /// `commands` with the `attributes`, and all that the known instances add.
+    /// Returns `commands` with `attributes` updated for the known interfering instances.
     pub(crate) fn constrained(&self, commands: Commands, mut attributes: Attributes) -> Value {
         self.conflicts.constrain(&commands, &mut attributes);
         Value {
@@ -108,7 +108,7 @@ impl Replica {
         }
     }
 
-    /// Votes for `value`, or notes that it was chosen.
+    /// Votes for `value`, or records that it was chosen.
     pub(crate) fn vote(
         &mut self,
         instance: InstanceId,
@@ -140,7 +140,7 @@ impl Replica {
         (instance, record)
     }
 
-    /// The record of an instance, if the replica may vote in `ballot`.
+    /// Returns the record of an instance, if the replica may vote in `ballot`.
     pub(crate) fn may_vote(&self, instance: InstanceId, ballot: Ballot) -> Result<Record, Refusal> {
         let record = self.records.get(&instance).cloned();
         let record = record.unwrap_or_else(|| Record::unseen(instance));

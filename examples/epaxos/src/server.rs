@@ -1,4 +1,4 @@
-//! What a replica does with the messages of others.
+//! RPC handlers.
 
 use gorums_runtime::Context;
 use gorums_runtime::tonic::Status;
@@ -33,7 +33,7 @@ impl ConsensusReplica for Member {
             let mut state = node.state();
             let (attributes, write) = state.replica.on_pre_accept(proposal)?;
             if write.is_none() && ctx.peer() == Some(node.id) {
-                // It was durable before the message left.
+                // The vote was durable before the message was sent.
                 return Ok(attributes.into());
             }
             (attributes, node.write(write))
@@ -109,7 +109,7 @@ impl MapReplica for Member {
         let sent = node.proposals.send(Request { command, reply }).await;
         sent.map_err(|_| stopped())?;
         tokio::select! {
-            // So that a simulation depends on its seed alone.
+            // Keeps simulations deterministic.
             biased;
             outcome = outcome => Ok(outcome.map_err(|_| stopped())?.into()),
             () = ctx.cancelled() => Err(Status::cancelled("the client cancelled the call")),
@@ -118,7 +118,7 @@ impl MapReplica for Member {
 }
 
 impl Node {
-    /// Only the leader of a ballot may send its messages, and the default ballot is that of the instance's owner.
+    /// Checks that the sender leads the ballot, and that a default ballot belongs to the instance's owner.
     fn check_leader(
         &self,
         ctx: &Context,
@@ -142,7 +142,7 @@ impl Node {
         Err(Status::invalid_argument(error))
     }
 
-    /// Dependencies are on instances of members: those of others would never be committed.
+    /// Checks that all dependencies are instances of members. Any other instance would never commit.
     fn check_value(&self, value: &Value) -> Result<(), Status> {
         let mut owners = value.attributes.deps.keys();
         match owners.find(|owner| !self.quorums.replicas().contains(owner)) {

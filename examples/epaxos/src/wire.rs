@@ -1,4 +1,4 @@
-//! Values as messages. What comes from others is checked.
+//! Conversions to and from protobuf messages, with input validation.
 
 use gorums_runtime::NodeId;
 use gorums_runtime::prost::Message;
@@ -15,16 +15,16 @@ use crate::proposal::Proposal;
 use crate::proto::{self, command, outcome};
 use crate::record::{Record, Status, Value, Vote, Write};
 
-/// The highest number that instances, ballots and `seq` may have: far from overflow.
+/// The maximum instance number, ballot number and `seq`. Leaves headroom against overflow.
 const HIGHEST: u64 = 1 << 62;
 
-/// Why a message or a record on disk has no meaning.
+/// An error for an invalid message or stored record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     /// A field is missing.
     #[error("the {0} is missing")]
     Missing(&'static str),
-    /// A field has a value that it cannot have.
+    /// A field is out of range.
     #[error("the {0} is out of range")]
     OutOfRange(&'static str),
 }
@@ -35,7 +35,7 @@ impl From<Malformed> for tonic::Status {
     }
 }
 
-/// The value of a field that has to be there.
+/// Converts a required field.
 fn required<T, U: TryFrom<T, Error = Malformed>>(
     field: Option<T>,
     name: &'static str,
@@ -51,7 +51,7 @@ fn number(number: u64, name: &'static str) -> Result<u64, Malformed> {
     }
 }
 
-/// Conversions of a message all of whose fields are messages that have to be there.
+/// Implements the conversions for a message whose fields are all required messages.
 macro_rules! message {
     ($message:ident { $($field:ident),* }) => {
         impl From<$message> for proto::$message {
@@ -290,13 +290,13 @@ impl TryFrom<proto::Vote> for Vote {
     }
 }
 
-/// A record as a key and a value on disk.
+/// Encodes a record as a key-value pair.
 pub(crate) fn to_disk((instance, record): Write) -> (Vec<u8>, Vec<u8>) {
     let key = proto::Instance::from(instance).encode_to_vec();
     (key, proto::Record::from(record).encode_to_vec())
 }
 
-/// The record in a pair on disk.
+/// Decodes a record from a key-value pair.
 pub(crate) fn from_disk(key: &[u8], value: &[u8]) -> Result<Write, Malformed> {
     let instance = proto::Instance::decode(key).map_err(|_| Malformed::OutOfRange("key"))?;
     let record = proto::Record::decode(value).map_err(|_| Malformed::OutOfRange("record"))?;
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_is_read_from_disk_as_it_was_written() {
+    fn record_round_trips_through_disk() {
         let replica = NodeId::new(3);
         let instance = InstanceId { replica, number: 7 };
         let (expected, new) = (None, "new".to_owned());
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_named() {
+    fn error_names_the_missing_field() {
         let error = Proposal::try_from(proto::Proposal::default()).unwrap_err();
         assert_eq!(error.to_string(), "the instance is missing");
         let error = from_disk(&[], &[0xff]).unwrap_err();

@@ -15,7 +15,7 @@ type Addresses = BTreeMap<NodeId, String>;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {
     members: Addresses,
-    /// Returns "C_new" of a joint configuration.
+    /// "C_new" of a joint configuration.
     next: Option<Addresses>,
 }
 

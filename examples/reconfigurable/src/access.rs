@@ -1,7 +1,7 @@
-//! How a client reaches replicas.
+//! The client's transport abstraction.
 //!
-//! The algorithms are written against this trait, so that tests can run them over a network that loses, repeats and reorders
-//! messages as a seed says, without tasks and timers.
+//! The algorithms are written against this trait, so that tests can run them over a seeded network that drops,
+//! duplicates and reorders messages, without tasks or timers.
 
 use std::time::Duration;
 
@@ -12,15 +12,15 @@ use gorums_runtime::{CallOptions, Manager, NodeId};
 use crate::proto::register_gorums::RegisterConfiguration;
 use crate::request::Request;
 
-/// How long a client waits at most before it tries again to decide.
+/// The maximum backoff before a client retries consensus.
 const LONGEST_PAUSE: Duration = Duration::from_millis(20);
 
 /// Quorum calls to any set of replicas.
 pub trait Access: Send + Sync {
-    /// Why a call fails.
+    /// An error from a call to replicas.
     type Error: std::error::Error + Send;
 
-    /// Sends a request to replicas, as far as they can be reached. Returns their replies as soon as those form a quorum, or one of them
+    /// Sends a request to the reachable replicas. Returns their replies as soon as those form a quorum, or one of them
     /// [settles](Request::is_settled_by) the call.
     fn call<R: Request>(
         &self,
@@ -29,30 +29,30 @@ pub trait Access: Send + Sync {
         quorums: &Quorums<NodeId>,
     ) -> impl Future<Output = Result<Vec<R::Reply>, Self::Error>> + Send;
 
-    /// Waits for a short random time, so that others can go on.
+    /// Backs off for a short random time, so that competing clients can make progress.
     fn pause(&self) -> impl Future<Output = ()> + Send;
 }
 
-/// Calls to the nodes of a manager, which has to have all nodes that are replicas.
+/// A transport over a manager, which must have a node for every replica.
 #[derive(Clone, Debug)]
 pub struct Network {
     manager: Manager,
     options: CallOptions,
 }
 
-/// Why a call to replicas fails.
+/// An error from a call to replicas.
 #[derive(Debug, thiserror::Error)]
 pub enum NetworkError {
     /// The manager does not have the nodes of the configuration.
     #[error("cannot call the configuration: {0}; give the client the addresses of all nodes")]
     Nodes(#[from] ConfigurationError),
-    /// There was no quorum in time.
+    /// No quorum replied in time.
     #[error(transparent)]
     Call(#[from] QuorumCallError),
 }
 
 impl Network {
-    /// Calls with these options. They should have a timeout.
+    /// Creates a transport with these call options, which should include a timeout.
     pub fn new(manager: Manager, options: CallOptions) -> Self {
         Self { manager, options }
     }

@@ -1,7 +1,7 @@
 //! Configurations as a join semilattice: sets of changes, ordered by inclusion.
 //!
-//! A blueprint only grows: a replica that is removed stays in the set, as removed. So two blueprints that were made at the same
-//! time can be merged, and the result has the changes of both. The name is SmartMerge's; DynaStore calls them views.
+//! A blueprint only grows: a replica that is removed stays in the set, marked as removed. So two concurrent blueprints
+//! can be merged, and the result has the changes of both. The name is SmartMerge's; DynaStore calls them views.
 
 use std::collections::BTreeSet;
 
@@ -10,16 +10,16 @@ use gorums_runtime::quorum::{QuorumError, Quorums, ReadWrite};
 
 use crate::proto::{Blueprint, Threshold};
 
-/// The most replicas, present and removed, that a blueprint may have. It bounds what one message can cost.
+/// The maximum number of present and removed replicas in a blueprint. Bounds the cost of one message.
 const MOST: usize = 1024;
 
 impl Blueprint {
-    /// The blueprint with these replicas.
+    /// Returns the blueprint with these replicas.
     pub fn of(added: impl IntoIterator<Item = u32>) -> Self {
         Self::change(added, [])
     }
 
-    /// A change: replicas to add and to remove. Merge it into a blueprint.
+    /// Creates a change that adds and removes replicas. Merge it into a blueprint to apply it.
     pub fn change(
         added: impl IntoIterator<Item = u32>,
         removed: impl IntoIterator<Item = u32>,
@@ -33,7 +33,7 @@ impl Blueprint {
         }
     }
 
-    /// The same, with quorums that tolerate `faults` replicas that fail. The greatest epoch, from 1 on, holds.
+    /// Sets a threshold so that quorums tolerate `faults` failures. Epochs start at 1, and the highest wins.
     pub fn tolerating(self, epoch: u64, faults: u32) -> Self {
         Self {
             threshold: Some(Threshold { epoch, faults }),
@@ -41,7 +41,7 @@ impl Blueprint {
         }
     }
 
-    /// The join: the smallest blueprint that has the changes of both.
+    /// Returns the join: the smallest blueprint that has the changes of both.
     #[must_use]
     pub fn merge(&self, other: &Self) -> Self {
         let both = |some: &[u32], others: &[u32]| some.iter().chain(others).copied().collect();
@@ -53,24 +53,25 @@ impl Blueprint {
         }
     }
 
-    /// Whether the other blueprint has all changes of this one.
+    /// Returns whether the other blueprint has all changes of this one.
     pub fn is_within(&self, other: &Self) -> bool {
         self.merge(other) == *other
     }
 
-    /// A number that is greater for each blueprint that has more changes.
+    /// Returns a rank that increases strictly with the set of changes.
     pub fn rank(&self) -> impl Ord + use<> {
         let threshold = self.threshold.unwrap_or_default();
         let changes = self.added.len() + 2 * self.removed.len();
         (changes, threshold.epoch, threshold.faults)
     }
 
-    /// The replicas.
+    /// Returns the replicas.
     pub fn members(&self) -> impl Iterator<Item = NodeId> {
         self.added.iter().copied().map(NodeId::new)
     }
 
-    /// The quorums: majorities, unless the blueprint has a threshold. Any two write quorums have a replica in common.
+    /// Returns the quorums: majorities, unless the blueprint has a threshold. Any two write quorums have a replica in
+    /// common.
     ///
     /// # Errors
     ///
@@ -85,7 +86,7 @@ impl Blueprint {
         Ok(ReadWrite::of_writes(writes))
     }
 
-    /// Whether the blueprint is in normal form, and not too large.
+    /// Returns whether the blueprint is in normal form, and not too large.
     pub(crate) fn is_normal(&self) -> bool {
         let is_sorted = |ids: &[u32]| ids.is_sorted_by(|one, next| one < next);
         let is_disjoint = || self.removed.iter().all(|id| !self.added.contains(id));
@@ -140,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn the_greatest_epoch_has_the_threshold() {
+    fn threshold_with_the_highest_epoch_wins() {
         let five = Blueprint::of(1..=5);
         let quorums = |blueprint: &Blueprint| {
             let quorums = blueprint.quorums().expect("there are replicas");

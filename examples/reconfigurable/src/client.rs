@@ -42,7 +42,7 @@ pub enum Client<A> {
 }
 
 impl<A: Access> Client<A> {
-    /// A client of this algorithm.
+    /// Creates a client for `algorithm`.
     pub fn new(algorithm: Algorithm, session: Session<A>) -> Self {
         match algorithm {
             Algorithm::Rambo => Self::Rambo(Rambo(session)),

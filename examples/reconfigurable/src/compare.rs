@@ -1,5 +1,5 @@
-//! What concurrent changes cost with each algorithm, as in Jehl, Meling: The Case for Reconfiguration without Consensus: Comparing
-//! Algorithms for Atomic Storage. OPODIS 2016.
+//! Measures the cost of concurrent reconfigurations for each algorithm, as in Jehl, Meling: The Case for
+//! Reconfiguration without Consensus: Comparing Algorithms for Atomic Storage. OPODIS 2016.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -26,21 +26,21 @@ const ALGORITHMS: [(&str, Algorithm); 4] = [
     ("SmartMerge", Algorithm::SmartMerge),
 ];
 
-/// How often the changes are made with each algorithm, each time on new nodes.
+/// The number of rounds per algorithm. Each round uses new nodes.
 const ROUNDS: u32 = 5;
 
-/// How many replicas there are at first.
+/// The initial number of replicas.
 const INITIAL: u32 = 3;
 
-/// How many operations are timed before the changes.
+/// The number of operations timed before the reconfigurations.
 const QUIET: u32 = 10;
 
-/// The most concurrent changes.
+/// The maximum number of concurrent reconfigurations.
 const MOST: u32 = 32;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Why there is no comparison.
+/// An error running the comparison.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CompareError {
     #[error("the number of concurrent changes must be from 1 to {MOST}")]
@@ -55,20 +55,20 @@ pub(crate) enum CompareError {
     Operation(#[from] OperationError<NetworkError>),
 }
 
-/// What was measured with one algorithm.
+/// The measurements of one algorithm.
 #[derive(Debug, Default)]
 struct Costs {
     quiet_reads: Vec<Duration>,
     quiet_writes: Vec<Duration>,
     reads: Vec<Duration>,
     writes: Vec<Duration>,
-    /// How long each round's changes took together. Then nobody needs the replicas that were removed.
+    /// The time to complete each round's reconfigurations, after which the removed replicas are no longer needed.
     changes: Vec<Duration>,
-    /// The requests of those that changed the replicas.
+    /// The number of requests sent by the reconfiguring clients.
     requests: u64,
 }
 
-/// Runs a number of concurrent changes with each algorithm, and prints what they cost.
+/// Runs a number of concurrent changes with each algorithm, and prints their cost.
 pub(crate) async fn run(changes: u32, out: &mut impl Write) -> Result<(), CompareError> {
     if !(1..=MOST).contains(&changes) {
         return Err(CompareError::Changes);
@@ -169,7 +169,7 @@ fn write() -> Operation {
     Operation::Write("a value".to_owned())
 }
 
-/// How long an operation takes.
+/// Measures an operation's latency.
 async fn timed(
     client: &impl Reconfigurable<Error = NetworkError>,
     operation: Operation,

@@ -1,21 +1,21 @@
-//! Mistakes that tests make on purpose.
+//! Protocol bugs that tests can inject.
 
-/// A rule that is not kept. It shows in tests that the checks would find the mistake.
+/// A deliberate protocol violation. Tests inject it to show that their checks detect it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
     /// Quorums are one replica smaller.
     SmallQuorum,
-    /// Reads return without storing what they return.
+    /// Reads skip the write-back phase.
     NoWriteBack,
-    /// A reconfiguration does not bring the value along.
+    /// A reconfiguration skips the state transfer.
     NoStateTransfer,
-    /// A client does not look at what follows the configuration that it has written to.
+    /// A client ignores the successors of a configuration that it has written to.
     NextUnchecked,
     /// The old configurations are abandoned before the new one has the value.
     EarlyCur,
-    /// RAMBO: acceptors vote in ballots that are smaller than the one that they have promised.
+    /// RAMBO: acceptors vote in ballots below their promise.
     BallotUnchecked,
-    /// RAMBO: promises and votes are not on disk.
+    /// RAMBO: promises and votes are not persisted.
     VotesNotPersisted,
     /// SmartMerge: proposals become configurations without lattice agreement.
     NoLatticeAgreement,

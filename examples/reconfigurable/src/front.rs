@@ -6,12 +6,12 @@ use gorums_runtime::NodeId;
 
 use crate::proto::{Blueprint, Known};
 
-/// The configurations ahead, of which the smallest is next.
+/// The configurations still to visit, smallest first.
 #[derive(Clone, Debug)]
 pub(crate) struct Front {
-    /// In the order of their ranks. Never empty.
+    /// Sorted by rank. Never empty.
     ahead: Vec<Blueprint>,
-    /// The replicas of those that were left.
+    /// The replicas of the configurations already left.
     behind: BTreeSet<NodeId>,
 }
 
@@ -23,17 +23,17 @@ impl Front {
         }
     }
 
-    /// The smallest configuration.
+    /// Returns the smallest configuration.
     pub(crate) fn first(&self) -> &Blueprint {
         &self.ahead[0]
     }
 
-    /// The one after the smallest, or the smallest itself.
+    /// Returns the second smallest configuration, or the only one.
     pub(crate) fn second(&self) -> &Blueprint {
         self.ahead.get(1).unwrap_or(self.first())
     }
 
-    /// The greatest configuration.
+    /// Returns the greatest configuration.
     pub(crate) fn last(&self) -> &Blueprint {
         self.ahead.last().unwrap_or(self.first())
     }
@@ -42,12 +42,12 @@ impl Front {
         self.ahead.iter()
     }
 
-    /// Whether this is the only configuration.
+    /// Returns whether this is the only configuration.
     pub(crate) fn is(&self, this: &Blueprint) -> bool {
         self.ahead == std::slice::from_ref(this)
     }
 
-    /// The replicas of the configurations that were left.
+    /// Returns the replicas of the configurations that were left.
     pub(crate) fn behind(&self) -> impl Iterator<Item = NodeId> {
         self.behind.iter().copied()
     }
@@ -63,7 +63,7 @@ impl Front {
         self.ahead.insert(at, new);
     }
 
-    /// Leaves a configuration for those after it.
+    /// Moves on from a configuration to its successors.
     pub(crate) fn leave(&mut self, this: &Blueprint) {
         if self.ahead.len() > 1 && self.first() == this {
             let left = self.ahead.remove(0);
@@ -71,7 +71,7 @@ impl Front {
         }
     }
 
-    /// Goes to an installed configuration, for which older ones were abandoned.
+    /// Advances to an installed configuration, which supersedes older ones.
     pub(crate) fn advance(&mut self, cur: &Blueprint) {
         if cur.rank() <= self.first().rank() {
             return;
@@ -85,14 +85,14 @@ impl Front {
         }
     }
 
-    /// Goes to an installed configuration, and forgets all others.
+    /// Restarts from an installed configuration, and forgets all others.
     pub(crate) fn restart(&mut self, cur: &Blueprint) {
         self.behind
             .extend(self.ahead.iter().flat_map(Blueprint::members));
         self.ahead = vec![cur.clone()];
     }
 
-    /// Takes note of the configurations that replicas know.
+    /// Records the configurations that replicas reported.
     pub(crate) fn learn(&mut self, known: &Known) {
         if let Some(cur) = &known.cur {
             self.advance(cur);
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_front_moves_up() {
+    fn front_advances() {
         let [one, two, three] = [1, 2, 3].map(|n| Blueprint::of(1..=n));
         let mut front = Front::new(one.clone());
         front.insert(three.clone());

@@ -1,4 +1,4 @@
-//! The command line of the register.
+//! The command-line interface.
 
 mod compare;
 mod prompt;

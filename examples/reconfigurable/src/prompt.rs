@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 
 use crate::compare::{self, CompareError};
 
-/// The commands and what they do.
+/// The commands and their help texts.
 const COMMANDS: [(&str, &str); 7] = [
     ("read", "print the value of the register"),
     (
@@ -64,7 +64,7 @@ impl Choice {
     }
 }
 
-/// Why a command fails.
+/// An error from a prompt command.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error(transparent)]
@@ -110,7 +110,7 @@ pub(crate) fn run(
         manager.configuration().size()
     );
     let network = Network::new(manager.clone(), CallOptions::new().with_timeout(timeout));
-    // Clients with the same id would make the same tags. Of 2^64 ids, two are not drawn alike by chance.
+    // Clients that share an id would issue equal tags. Random 64-bit ids make a collision negligible.
     let session = Session::new(fastrand::u64(..), network, initial);
     let register = Client::new(choice.algorithm(), session);
     let called = Called::new(manager, "node");
@@ -160,7 +160,7 @@ async fn answer(
     Ok(())
 }
 
-/// A replica to add or to remove.
+/// Parses a replica to add or remove.
 fn parse(word: &str) -> Result<Blueprint, Failure> {
     let id = |digits: &str| digits.parse().map_err(|_| Failure::Change(word.to_owned()));
     match word.split_at_checked(1) {

@@ -3,10 +3,10 @@
 //! Lynch, Shvartsman: RAMBO: A Reconfigurable Atomic Memory Service for Dynamic Networks. DISC 2002.
 //! Gilbert, Lynch, Shvartsman: RAMBO II: Rapidly Reconfigurable Atomic Memory for Dynamic Networks. DSN 2003.
 //!
-//! The members of each configuration decide by consensus which one follows it, so configurations form one sequence. Reads and
-//! writes do not wait for reconfigurations: both of their phases use all configurations that are active, which are those from the
-//! installed one on. The upgrade of RAMBO II removes them from the sequence: it tells all old configurations what follows, and
-//! takes the value to the last one.
+//! The members of each configuration decide by consensus on its successor, so configurations form one sequence. Reads
+//! and writes do not wait for reconfigurations: both of their phases use all active configurations, from the installed
+//! one onward. The upgrade of RAMBO II retires old configurations: it informs each of its successor and transfers the
+//! value to the last configuration.
 //!
 //! Deviations: messages are quorum calls instead of gossip, the client that reconfigures also upgrades, and it is the proposer of
 //! the consensus, which is single-decree Paxos.
@@ -53,8 +53,8 @@ impl<A: Access> Reconfigurable for Rambo<A> {
 }
 
 impl<A: Access> Rambo<A> {
-    /// The query phase and the propagation phase. Each takes a quorum of every active configuration, also of those that it learns
-    /// of on the way.
+    /// Runs the query and propagation phases. Each needs a quorum of every active configuration, including those
+    /// discovered during the phase.
     async fn read_or_write(
         &self,
         mut active: Front,
@@ -96,7 +96,8 @@ impl<A: Access> Rambo<A> {
         Ok(active)
     }
 
-    /// Consensus on what follows a configuration. `None` if the configuration was abandoned, or is known to be followed.
+    /// Runs consensus on a configuration's successor. Returns `None` if the configuration was abandoned or a successor
+    /// is already known.
     async fn decide(
         &self,
         active: &mut Front,
@@ -151,12 +152,12 @@ impl<A: Access> Rambo<A> {
     }
 }
 
-/// An active configuration that is not among `done`.
+/// Returns an active configuration that is not among `done`.
 fn outside(active: &Front, done: &[Blueprint]) -> Option<Blueprint> {
     active.iter().find(|this| !done.contains(this)).cloned()
 }
 
-/// The round of a greater ballot that an acceptor has promised.
+/// Returns the round of a greater ballot that an acceptor has promised.
 fn refused(promises: &[Promise], ballot: Ballot) -> Option<u64> {
     let promised = promises.iter().filter_map(|promise| promise.promised);
     let greater = promised.filter(|promised| promised.order() > ballot.order());
@@ -229,7 +230,7 @@ impl Request for AcceptRequest {
 }
 
 impl Promise {
-    /// What an acceptor has promised and voted for after a change.
+    /// Applies a change to an acceptor and returns its resulting promise and vote.
     fn after(
         this: &Blueprint,
         register: &mut Register,
@@ -246,7 +247,7 @@ impl Promise {
         promise
     }
 
-    /// Whether the ballot cannot succeed, or need not.
+    /// Returns whether the ballot cannot succeed, or need not.
     fn settles(&self, ballot: Ballot) -> bool {
         let known = self.known.as_ref();
         known.is_some_and(|known| known.cur.is_some() || !known.next.is_empty())

@@ -1,4 +1,4 @@
-//! What the four algorithms have in common for their users.
+//! The client interface shared by the four algorithms.
 
 use gorums_runtime::quorum::QuorumError;
 
@@ -6,7 +6,7 @@ use crate::proto::{Blueprint, Stored};
 
 /// An atomic register whose replicas can be replaced while it is used.
 pub trait Reconfigurable: Send + Sync {
-    /// Why a call to replicas fails.
+    /// An error from a call to replicas.
     type Error: std::error::Error + Send;
 
     /// Performs an operation. Returns the value that the register had then, with its tag.
@@ -19,7 +19,7 @@ pub trait Reconfigurable: Send + Sync {
         operation: Operation,
     ) -> impl Future<Output = Result<Stored, OperationError<Self::Error>>> + Send;
 
-    /// The newest configuration that this client knows to be installed.
+    /// Returns the newest configuration that this client knows to be installed.
     fn configuration(&self) -> Blueprint;
 
     /// Reads the register. `None` if it was never written.
@@ -66,7 +66,7 @@ pub trait Reconfigurable: Send + Sync {
     }
 }
 
-/// What a client asks for.
+/// A client operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
     /// Returns the value.
@@ -77,20 +77,20 @@ pub enum Operation {
     Reconfigure(Blueprint),
 }
 
-/// Why an operation fails.
+/// An error from a client operation.
 #[derive(Debug, thiserror::Error)]
 pub enum OperationError<E> {
     /// The replicas could not be reached in time. If all replicas that the client knows of were removed and stopped, give it a
     /// newer configuration.
     #[error("{0}; the latest known configuration is {1}")]
     Access(E, Blueprint),
-    /// With this change there would be no replicas, for all that has been proposed.
+    /// Merged with the other proposals, this change would leave no replicas.
     #[error("the proposed changes leave no replicas; add more or remove fewer")]
     NoReplicas(#[source] QuorumError),
     /// The change has ids that are repeated, unsorted or 0, or is too large.
     #[error("invalid change; build it with Blueprint::change, using ids of at least 1")]
     NotNormal,
-    /// The greatest tag that there can be is in use.
+    /// The maximum tag is already in use.
     #[error("the register can no longer be written: its tag has reached the maximum")]
     NoGreaterTag,
 }

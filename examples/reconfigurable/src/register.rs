@@ -1,6 +1,6 @@
-//! What one replica keeps for one algorithm: a value with its tag, the configuration that is installed, and what follows each
-//! configuration. It does no I/O: a step changes the state, and [`take_writes`](Register::take_writes) says what has to be on disk
-//! before anybody sees the reply.
+//! One replica's state for one algorithm: a tagged value, the installed configuration, and each configuration's
+//! successors. It does no I/O: a step changes the state, and [`take_writes`](Register::take_writes) returns the writes
+//! that must be durable before the reply is sent.
 
 use std::collections::HashMap;
 
@@ -12,7 +12,7 @@ use crate::proto::{Blueprint, ConfigurationState, Known, RegisterState, Stored};
 /// A change of a durable table: a key, and its value, or `None` to remove it.
 pub type Change = (Vec<u8>, Option<Vec<u8>>);
 
-/// The key of the state that does not belong to one configuration. Those of configurations are not empty.
+/// The key of the state shared by all configurations. Configuration keys are never empty.
 const STATE: &[u8] = &[];
 
 /// The state of a replica.
@@ -25,11 +25,11 @@ pub struct Register {
 }
 
 impl Register {
-    /// A replica that goes on with what is on its disk.
+    /// Restores a replica from its durable state.
     ///
     /// # Errors
     ///
-    /// If a replica has not written it.
+    /// If a stored record cannot be decoded.
     pub fn load(pairs: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<Self, DecodeError> {
         let mut register = Self::default();
         for (key, value) in pairs {
@@ -44,39 +44,39 @@ impl Register {
         Ok(register)
     }
 
-    /// A replica that makes a mistake, for tests.
+    /// Injects a protocol bug, for tests.
     pub fn with_flaw(self, flaw: Option<Flaw>) -> Self {
         Self { flaw, ..self }
     }
 
-    /// The changes since the last call, in their order. They have to be durable before what was changed is shown to anybody.
+    /// Takes the changes since the last call, in order. They must be durable before any reply reveals them.
     pub fn take_writes(&mut self) -> Vec<Change> {
         std::mem::take(&mut self.writes)
     }
 
-    /// The newest value.
+    /// Returns the newest value.
     pub fn stored(&self) -> Stored {
         self.state.stored.clone().unwrap_or_default()
     }
 
-    /// The newest configuration that the replica knows to be installed.
+    /// Returns the newest configuration that the replica knows to be installed.
     pub fn cur(&self) -> Option<&Blueprint> {
         self.state.cur.as_ref()
     }
 
-    /// What follows each configuration that is not abandoned.
+    /// Returns the successors of each configuration that is not abandoned.
     pub fn next(&self) -> impl Iterator<Item = (&Blueprint, &[Blueprint])> {
         self.configurations
             .iter()
             .map(|(this, state)| (this, &*state.next))
     }
 
-    /// The configuration for which `this` was abandoned.
+    /// Returns the configuration for which `this` was abandoned.
     pub(crate) fn newer_than(&self, this: &Blueprint) -> Option<Blueprint> {
         self.cur().filter(|cur| cur.rank() > this.rank()).cloned()
     }
 
-    /// What the replica knows about a configuration.
+    /// Returns the replica's state for a configuration.
     pub(crate) fn known(&self, this: &Blueprint) -> Known {
         let state = self.configurations.get(this);
         Known {
@@ -118,7 +118,7 @@ impl Register {
         self.writes.extend(old);
     }
 
-    /// Changes what belongs to one configuration.
+    /// Updates the state of one configuration.
     pub(crate) fn change(
         &mut self,
         this: &Blueprint,

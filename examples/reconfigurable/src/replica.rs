@@ -32,23 +32,23 @@ pub struct Replica {
 struct Registers {
     /// By algorithm.
     registers: HashMap<u8, Register>,
-    /// Ready when all changes are on disk.
+    /// Resolves when all writes so far are durable.
     durable: Shared<Durable>,
 }
 
-/// Why a replica cannot begin with what is on its disk.
+/// An error restoring a replica from disk.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplicaError {
     /// The disk cannot be read.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// A record is not one that a replica has written.
+    /// A stored record cannot be decoded.
     #[error("cannot decode a stored record: {0}")]
     Record(#[from] DecodeError),
 }
 
 impl Replica {
-    /// A replica that goes on with what is on its disk.
+    /// Restores a replica from its durable state.
     ///
     /// # Errors
     ///
@@ -76,15 +76,15 @@ impl Replica {
         })
     }
 
-    /// A replica that makes a mistake, for tests.
+    /// Injects a protocol bug, for tests.
     pub fn with_flaw(self, flaw: Option<Flaw>) -> Self {
         Self { flaw, ..self }
     }
 
-    /// Answers a request when all that the answer shows is on disk.
+    /// Answers a request once all state in the reply is durable.
     async fn answer<R: Request>(&self, ctx: &Context, request: R) -> Result<R::Reply, Status> {
         let (reply, durable) = self.handle(request)?;
-        // Later requests may be on disk together with this one.
+        // Let later requests share a disk commit with this one.
         ctx.release();
         let written = durable.await;
         written.map_err(|failed| Status::unavailable(failed.to_string()))?;
@@ -117,7 +117,7 @@ impl Replica {
     }
 
     fn lock(&self) -> MutexGuard<'_, Registers> {
-        // No panic leaves a register half changed.
+        // A panic cannot leave a register inconsistent.
         let locked = self.registers.lock();
         locked.unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,4 +1,4 @@
-//! What requests have in common.
+//! Traits shared by all requests and replies.
 
 use gorums_runtime::{AggregateCall, Method};
 
@@ -8,29 +8,30 @@ use crate::register::Register;
 
 /// A request to the replicas of a configuration.
 pub trait Request: Sized + Clone + Send + Sync + 'static {
-    /// The method that takes it.
+    /// The RPC method for this request.
     type Method: Method<Request = Self, Reply = Self::Reply>;
-    /// What a replica answers.
+    /// The reply type.
     type Reply: Reply;
 
-    /// What the request is about.
+    /// Returns the target algorithm and configuration.
     fn at(&self) -> Option<&At>;
 
-    /// The blueprints in the request.
+    /// Returns the blueprints in the request.
     fn blueprints(&self) -> Vec<Option<&Blueprint>>;
 
-    /// What a replica does with the request if it has not abandoned the configuration `this`.
+    /// Applies the request at a replica that has not abandoned the configuration `this`.
     fn apply(self, this: &Blueprint, register: &mut Register) -> Self::Reply;
 
     /// Calls the replicas.
     fn call(self, replicas: &RegisterConfiguration) -> AggregateCall<Self::Method>;
 
-    /// Whether this reply alone decides the call, and no quorum is needed: the configuration was abandoned, for instance.
+    /// Returns whether this reply alone decides the call, and no quorum is needed: the configuration was abandoned, for
+    /// instance.
     fn is_settled_by(&self, reply: &Self::Reply) -> bool {
         reply.known().is_some_and(|known| known.cur.is_some())
     }
 
-    /// Does what a replica does, unless the request is not valid.
+    /// Validates the request and handles it at a replica.
     ///
     /// # Errors
     ///
@@ -55,17 +56,17 @@ pub trait Request: Sized + Clone + Send + Sync + 'static {
 
 /// A replica's answer.
 pub trait Reply: From<Known> + Clone + Send + Sync + 'static {
-    /// What the replica knows about the configuration.
+    /// Returns the replica's state for the configuration.
     fn known(&self) -> Option<&Known>;
 }
 
-/// Why a replica refuses a request.
+/// The reason a replica rejects a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRequest {
-    /// The configuration is missing or broken.
+    /// The configuration is missing or malformed.
     #[error("the request needs a configuration in normal form with at least one replica")]
     NoConfiguration,
-    /// A blueprint is broken.
+    /// A blueprint is malformed.
     #[error("a blueprint in the request is not in normal form; sort its ids and remove duplicates")]
     NotNormal,
 }

@@ -1,4 +1,4 @@
-//! A client's calls to the replicas of one configuration, and what it remembers from one operation to the next.
+//! A client's calls to the replicas of one configuration, and its state between operations.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,7 +20,7 @@ pub struct Session<A> {
     id: u64,
     access: A,
     known: Mutex<Blueprint>,
-    /// The greatest number of a tag or ballot that this client has made. Operations under way have different ones.
+    /// The highest tag or ballot number this client has issued. Keeps concurrent operations distinct.
     last_number: AtomicU64,
     flaw: Option<Flaw>,
 }
@@ -29,8 +29,8 @@ pub struct Session<A> {
 pub(crate) type Outcome<T, A> = Result<T, OperationError<<A as Access>::Error>>;
 
 impl<A: Access> Session<A> {
-    /// A client with an id that no other client has or had. It needs to know one configuration that was once installed: the
-    /// first one, or a newer one.
+    /// Creates a client. No other client, past or present, may have the same `id`. `configuration` must be the initial
+    /// configuration or one installed since.
     pub fn new(id: u64, access: A, configuration: Blueprint) -> Self {
         Self {
             id,
@@ -41,12 +41,12 @@ impl<A: Access> Session<A> {
         }
     }
 
-    /// A client that makes a mistake, for tests.
+    /// Injects a protocol bug, for tests.
     pub fn with_flaw(self, flaw: Option<Flaw>) -> Self {
         Self { flaw, ..self }
     }
 
-    /// The newest configuration that this client knows to be installed.
+    /// Returns the newest configuration that this client knows to be installed.
     pub fn configuration(&self) -> Blueprint {
         self.lock().clone()
     }
@@ -63,7 +63,7 @@ impl<A: Access> Session<A> {
         self.flaw == Some(flaw)
     }
 
-    /// What a reconfiguration changes; nothing for other operations.
+    /// Returns a reconfiguration's change, or an empty change for other operations.
     pub(crate) fn change(&self, operation: &Operation) -> Outcome<Blueprint, A> {
         match operation {
             Operation::Reconfigure(change) if change.is_normal() => Ok(change.clone()),
@@ -72,16 +72,16 @@ impl<A: Access> Session<A> {
         }
     }
 
-    /// The configuration with the change of a client, which has to leave some replicas.
+    /// Merges a client's change into a configuration. Fails if no replica would remain.
     pub(crate) fn propose(&self, this: &Blueprint, change: &Blueprint) -> Outcome<Blueprint, A> {
         let proposal = this.merge(change);
         self.quorums(&proposal)?;
         Ok(proposal)
     }
 
-    /// The value to store after all values in earlier configurations are known.
+    /// Returns the value to store after all values in earlier configurations are known.
     ///
-    /// From then on, a write has only to bring the newest value to the last configuration, as a read does.
+    /// From then on, a write only has to propagate the newest value to the last configuration, as a read does.
     pub(crate) fn value(&self, operation: &mut Operation, newest: Stored) -> Outcome<Stored, A> {
         match operation {
             Operation::Write(value) => {
@@ -98,7 +98,7 @@ impl<A: Access> Session<A> {
         }
     }
 
-    /// What the replicas of a configuration have.
+    /// Reads the state of a configuration's replicas.
     pub(crate) async fn read_s(&self, at: At) -> Outcome<Known, A> {
         let quorums = self.quorums(this(&at))?;
         let request = Read { at: Some(at) };
@@ -129,15 +129,15 @@ impl<A: Access> Session<A> {
         }
     }
 
-    /// Tells the replicas of a configuration what follows it.
+    /// Records a configuration's successors at its replicas.
     pub(crate) async fn write_n(&self, at: At, next: Vec<Blueprint>) -> Outcome<Known, A> {
         let at = Some(at);
         Ok(merged(self.call(WriteNext { at, next }).await?))
     }
 
-    /// Ends an operation in the last configuration of the front, where a quorum has the value: abandons the configurations before
-    /// it. A write quorum of the configuration has to know. All replicas that were ever removed are told if they can be reached,
-    /// so that they can tell a client that knows only an old configuration.
+    /// Ends an operation by installing the front's last configuration, where a quorum has the value, and abandoning
+    /// earlier ones. A write quorum must acknowledge this. Every reachable replica that was ever removed is notified
+    /// too, so that it can redirect clients with a stale configuration.
     pub(crate) async fn install(&self, algorithm: Algorithm, front: &Front) -> Outcome<(), A> {
         let cur = front.last();
         let mut replicas: BTreeSet<NodeId> = front.behind().collect();
@@ -163,7 +163,7 @@ impl<A: Access> Session<A> {
         }
     }
 
-    /// Calls a write quorum of the configuration that the request is about.
+    /// Calls a write quorum of the request's configuration.
     pub(crate) async fn call<R: Request>(&self, request: R) -> Outcome<Vec<R::Reply>, A> {
         let this = request.at().map(this).cloned().unwrap_or_default();
         let quorums = self.quorums(&this)?;
@@ -190,7 +190,7 @@ impl<A: Access> Session<A> {
         OperationError::Access(error, self.configuration())
     }
 
-    /// A number that is greater than `seen`, and than those of this client's other writes or ballots. `None` if there is none.
+    /// Returns a number above `seen` and above those of this client's other writes and ballots, or `None` on overflow.
     pub(crate) fn number_after(&self, seen: u64) -> Option<u64> {
         let next = |last: u64| last.max(seen).checked_add(1);
         let last = self
@@ -200,13 +200,13 @@ impl<A: Access> Session<A> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Blueprint> {
-        // No panic leaves the configuration half changed.
+        // A panic cannot leave the configuration inconsistent.
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Algorithm {
-    /// The algorithm's register in a configuration.
+    /// Returns the algorithm's register in a configuration.
     pub(crate) fn at(self, this: &Blueprint) -> At {
         At {
             algorithm: self.into(),
@@ -224,13 +224,13 @@ fn this(at: &At) -> &Blueprint {
     at.this.as_ref().unwrap_or(NONE)
 }
 
-/// Quorums that are one replica smaller than a majority.
+/// Returns quorums that are one replica smaller than a majority.
 fn half(replicas: &[NodeId]) -> Quorums<NodeId> {
     let few = Quorums::at_least(replicas.len() / 2, replicas.iter().copied());
     few.unwrap_or_else(|_| Quorums::majority(replicas.iter().copied()))
 }
 
-/// What the replicas know together.
+/// Merges the states that the replicas reported.
 pub(crate) fn merged<R: Reply>(replies: Vec<R>) -> Known {
     let mut merged = Known::default();
     for known in replies.iter().filter_map(Reply::known) {

@@ -1,4 +1,4 @@
-//! What a replica does with the requests that all algorithms have. Those of one algorithm are in its module.
+//! Replica logic for the requests shared by all algorithms. Algorithm-specific requests are in their own modules.
 
 use gorums_runtime::AggregateCall;
 
@@ -97,7 +97,7 @@ impl Request for NewCur {
         Vec::new()
     }
 
-    /// A replica that knows a newer one knows enough, and counts as one of the quorum.
+    /// A replica that already knows a newer configuration counts towards the quorum.
     fn is_settled_by(&self, _: &Known) -> bool {
         false
     }
@@ -113,7 +113,7 @@ impl Request for NewCur {
 }
 
 impl Known {
-    /// Joins what two replicas know.
+    /// Merges another replica's state into this one.
     pub(crate) fn merge(&mut self, other: Self) {
         let Self {
             cur,
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_keeps_the_greatest_tag_and_goes_on_from_its_disk() {
+    fn replica_keeps_the_greatest_tag_across_restarts() {
         let this = Blueprint::of([1, 2, 3]);
         let mut register = Register::default();
         let mut disk = std::collections::BTreeMap::new();
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn an_abandoned_configuration_only_names_the_newer_one() {
+    fn abandoned_configuration_only_redirects() {
         let [this, cur] = [3, 4].map(|n| Blueprint::of(1..=n));
         let mut register = Register::default();
         let next = vec![cur.clone()];
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn broken_requests_are_refused_and_change_nothing() {
+    fn malformed_requests_are_rejected_without_effect() {
         let this = Blueprint::of([1, 2, 3]);
         let broken = || Blueprint {
             added: vec![2, 1],
@@ -254,7 +254,7 @@ mod tests {
         };
         assert!(request.handle(&mut register).is_err());
         assert!(register.take_writes().is_empty());
-        // These are wild, but harmless.
+        // These are extreme but harmless.
         let ballot = Some(Ballot {
             round: u64::MAX,
             proposer: u64::MAX,

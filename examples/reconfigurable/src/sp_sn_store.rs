@@ -2,11 +2,11 @@
 //!
 //! Gafni, Malkhi: Elastic Configuration Maintenance via a Parsimonious Speculating Snapshot Solution. DISC 2015.
 //!
-//! Each configuration has a speculating snapshot. In each of its rounds, a client proposes all that it knows. One that sees no
-//! other proposal commits its own, so at most one is committed in a round; one that sees others joins them for the next round. The
-//! client goes through the configurations that it has seen committed, which form a chain.
+//! Each configuration has a speculating snapshot. In each of its rounds, a client proposes all changes known to it. One
+//! that sees no other proposal commits its own, so at most one is committed in a round; one that sees others joins them
+//! for the next round. The client traverses the configurations that it has seen committed, which form a chain.
 //!
-//! Deviation: a client whose read of a configuration finds no proposals leaves the snapshot out.
+//! Deviation: a client whose read of a configuration finds no proposals skips the snapshot.
 
 use gorums_runtime::AggregateCall;
 
@@ -44,7 +44,7 @@ impl<A: Access> Reconfigurable for SpSnStore<A> {
             if known.cur.is_none() && proposal != this {
                 session.propose(&this, &proposal)?;
                 self.speculate(&mut front, &this, &mut proposal).await?;
-                // A quorum has proposals now. So a write that ends here is found, or finds them.
+                // A quorum now stores proposals, so a write to this configuration is either read here or sees them.
                 known = session.read_s(SP_SN_STORE.at(&this)).await?;
                 front.leave(&this);
             }
@@ -82,8 +82,8 @@ impl<A: Access> Reconfigurable for SpSnStore<A> {
 }
 
 impl<A: Access> SpSnStore<A> {
-    /// The speculating snapshot: puts the configurations that are committed into the front, the last of which has the proposal.
-    /// Or advances the front if the configuration was abandoned.
+    /// Runs the speculating snapshot and adds the committed configurations to the front. The last one includes the
+    /// proposal. If the configuration was abandoned, advances the front instead.
     async fn speculate(
         &self,
         front: &mut Front,

@@ -1,9 +1,9 @@
-//! The order of writes, and that of ballots.
+//! The ordering of writes and ballots.
 
 use crate::proto::{Ballot, Stored};
 
 impl Stored {
-    /// The place of the value in the order of all writes, and (0, 0) for a register that was never written.
+    /// Returns the key that orders writes, or (0, 0) if the register was never written.
     pub fn order(&self) -> (u64, u64) {
         let tag = self.tag.unwrap_or_default();
         (tag.number, tag.writer)
@@ -18,7 +18,7 @@ impl Stored {
 }
 
 impl Ballot {
-    /// The ballot's place in the order of all ballots.
+    /// Returns the key that orders ballots.
     pub(crate) fn order(&self) -> (u64, u64) {
         (self.round, self.proposer)
     }

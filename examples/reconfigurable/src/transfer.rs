@@ -1,4 +1,4 @@
-//! The way through a chain of configurations, which RAMBO's upgrade and all operations of SmartMerge go.
+//! State transfer along a chain of configurations, used by RAMBO's upgrade and by all SmartMerge operations.
 
 use crate::access::Access;
 use crate::flaw::Flaw;
@@ -7,11 +7,11 @@ use crate::proto::{Algorithm, Blueprint, Known, Stored};
 use crate::reconfigurable::Operation;
 use crate::session::{Outcome, Session};
 
-/// Visits the configurations ahead in their order. Tells a quorum of each what follows, which `follows` chooses, and takes the
-/// newest value along. When nothing follows any more, stores the value there, and installs that configuration.
+/// Visits the configurations ahead in order. Records the successor chosen by `follows` at a quorum of each, and carries
+/// the newest value forward. Stores the value in the final configuration and installs it.
 ///
-/// The replies to `WriteN` have the value as it was after the replica had learned what follows. So a write that ends in the same
-/// configuration is either among them, or finds what follows.
+/// A `WriteN` reply carries the replica's value after it recorded the successor. A write to the same configuration
+/// therefore either appears in the replies or discovers the successor.
 pub(crate) async fn transfer<A: Access>(
     session: &Session<A>,
     algorithm: Algorithm,

@@ -1,4 +1,4 @@
-//! Managers that come and go.
+//! Short-lived managers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use gorums_runtime::Transport;
 use crate::calls::{Deadlines, one};
 use crate::world::{World, builder};
 
-/// From time to time makes a manager, makes calls with it, perhaps closes it, and drops it.
+/// Periodically creates a manager, makes calls with it, perhaps closes it, and drops it.
 pub(crate) async fn run(world: Arc<World>, mut rng: Rng) {
     loop {
         world.resumed().await;

@@ -1,4 +1,4 @@
-//! The resources of the processes.
+//! Resource usage of the processes.
 
 use std::fmt;
 use std::fs;
@@ -9,10 +9,10 @@ use tokio::runtime::Handle;
 use crate::record::FAILURES;
 use crate::world::World;
 
-/// How many more tasks and descriptors there may be.
+/// The tolerated growth in tasks and file descriptors.
 const FEW: usize = 8;
 
-/// How much memory may grow, besides a third.
+/// The tolerated memory growth in bytes, on top of one third.
 const MEMORY: usize = 32 << 20;
 
 /// The resources of the processes: resident memory in bytes, tasks and descriptors.
@@ -26,7 +26,7 @@ pub(crate) struct Figures {
 }
 
 impl Figures {
-    /// The current figures, with these processes as servers.
+    /// Samples the resource usage of this process and the `servers`.
     pub(crate) fn of(servers: &[u32]) -> Self {
         let client = std::process::id();
         Self {
@@ -38,12 +38,12 @@ impl Figures {
         }
     }
 
-    /// The figures that are equal in quiet states if nothing leaks.
+    /// Returns the counts that stay constant across quiet states if nothing leaks.
     pub(crate) fn counts(&self) -> [usize; 3] {
         [self.tasks, self.client_descriptors, self.server_descriptors]
     }
 
-    /// The figures that exceed those of the quiet state `first` by more than the tolerance.
+    /// Returns the figures that exceed those of the quiet state `first` by more than the tolerance.
     pub(crate) fn grown_since(&self, first: &Self) -> Vec<String> {
         let memory = |first: usize| first + first / 3 + MEMORY;
         let count = |first: usize| first + FEW;
@@ -99,7 +99,7 @@ impl fmt::Display for Figures {
     }
 }
 
-/// One line of figures.
+/// One line of the report.
 pub(crate) struct Line {
     seconds: u64,
     calls: u64,
@@ -168,7 +168,7 @@ fn mib(bytes: usize) -> f64 {
     bytes as f64 / f64::from(1 << 20)
 }
 
-/// The resident memory of a process; 0 if it is gone.
+/// Returns the resident memory of a process; 0 if it is gone.
 fn resident(process: u32) -> usize {
     let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
@@ -176,7 +176,7 @@ fn resident(process: u32) -> usize {
     kib.and_then(|kib| kib.parse::<usize>().ok()).unwrap_or(0) << 10
 }
 
-/// How many descriptors a process has open; 0 if it is gone.
+/// Returns the number of open file descriptors of a process, or 0 if it has exited.
 fn descriptors(process: u32) -> usize {
     fs::read_dir(format!("/proc/{process}/fd")).map_or(0, Iterator::count)
 }

@@ -16,7 +16,7 @@ use tonic::codegen::http::{Request, Response};
 
 use crate::garbage_grpc;
 
-/// How many request numbers are remembered.
+/// The number of request numbers to remember.
 const NUMBERS: usize = 1024;
 
 /// Serves until the process is killed.
@@ -46,7 +46,7 @@ async fn connected(connection: TcpStream, mut rng: Rng) {
 }
 
 async fn answer(request: Request<RecvStream>, respond: SendResponse<Bytes>, rng: Rng) {
-    // The client has ended it.
+    // An error means that the client closed the stream.
     let _ = match request.uri().path() {
         "/stream.Gorums/NodeStream" => stream(request.into_body(), respond, rng).await,
         _ => garbage_grpc::answer(request.into_body(), respond, rng).await,
@@ -189,7 +189,7 @@ pub(crate) fn random(rng: &mut Rng, most: usize) -> Vec<u8> {
     std::iter::repeat_with(|| rng.u8(..)).take(length).collect()
 }
 
-/// A reply, or something similar.
+/// Returns a reply, or something similar.
 pub(crate) fn payload(rng: &mut Rng) -> Vec<u8> {
     match rng.u8(..3) {
         0 => Vec::new(),
@@ -202,7 +202,7 @@ pub(crate) fn payload(rng: &mut Rng) -> Vec<u8> {
     }
 }
 
-/// A message with its length before it.
+/// Adds the length prefix to a message.
 pub(crate) fn frame(message: &[u8]) -> Vec<u8> {
     let mut frame = vec![0];
     frame.extend((message.len() as u32).to_be_bytes());
@@ -217,7 +217,7 @@ fn reply(number: u64, payload: &[u8]) -> Vec<u8> {
     frame(&message)
 }
 
-/// A status with a long text, and maybe the mark that ends a stream of replies.
+/// Returns a status with a long text, and maybe the mark that ends a stream of replies.
 fn status(number: u64, rng: &mut Rng) -> Vec<u8> {
     let mut status = vec![8];
     encode_varint(rng.u64(0..40), &mut status);
@@ -240,7 +240,7 @@ fn field(tag: u8, content: &[u8], message: &mut Vec<u8>) {
     message.extend_from_slice(content);
 }
 
-/// Sends as the client's window allows.
+/// Sends as the client's flow-control window allows.
 pub(crate) async fn send(stream: &mut SendStream<Bytes>, mut data: Bytes) -> Result<(), h2::Error> {
     while !data.is_empty() {
         stream.reserve_capacity(data.len());

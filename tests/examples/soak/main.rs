@@ -37,7 +37,7 @@ const REPLICAS: usize = 5;
 /// The number of quiet states in a long run.
 const QUIET_STATES: u32 = 10;
 
-/// How long the calls and faults last, at least, before a quiet state.
+/// The minimum duration of load and faults before a quiet state.
 const PART: Duration = Duration::from_secs(30);
 
 /// Makes calls of all types to five replicas, which are child processes, with random faults at no more than two of them
@@ -133,7 +133,7 @@ async fn serve(replica: Replica) -> Result<(), Box<dyn Error>> {
     }
 }
 
-/// Whether the run passed.
+/// Runs the soak test and returns whether it passed.
 async fn soak(duration: Duration, seed: u64, faults: Vec<Fault>) -> Result<bool, Box<dyn Error>> {
     println!("{} s, seed {seed}", duration.as_secs());
     let record = Arc::new(Record::new());

@@ -1,4 +1,4 @@
-//! Faults.
+//! Fault injection.
 
 use std::io;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ impl Fault {
         }
     }
 
-    /// Its longest duration, in milliseconds.
+    /// Returns the fault's maximum duration in milliseconds.
     fn longest(self) -> u64 {
         match self {
             Self::Stopped => 30_000,

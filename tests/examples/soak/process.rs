@@ -2,14 +2,14 @@
 
 use std::io;
 
-/// What a child process is told.
+/// A signal for a child process.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Order {
     Stop,
     GoOn,
 }
 
-/// Kills this process once the thread of its parent that started it has ended.
+/// Arranges for this process to be killed when the parent thread that spawned it exits.
 #[cfg(target_os = "linux")]
 pub(crate) fn end_with_the_parent() -> io::Result<()> {
     nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGKILL)?;

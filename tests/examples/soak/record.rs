@@ -9,7 +9,7 @@ use tonic::Code;
 /// How a call failed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Failure {
-    /// The program dropped it before its end.
+    /// The call was dropped before it completed.
     Dropped,
     /// Its deadline passed.
     Late,
@@ -25,10 +25,10 @@ pub(crate) enum Failure {
     Other,
 }
 
-/// The number of failures.
+/// The number of failure kinds.
 pub(crate) const FAILURES: usize = 7;
 
-/// How many violations are printed.
+/// The maximum number of violations to print.
 const PRINTED: u64 = 50;
 
 /// Counts calls and violations.

@@ -29,14 +29,14 @@ pub(crate) struct Replicas {
     children: Vec<Mutex<Option<Child>>>,
 }
 
-/// The id of the node at `index`.
+/// Returns the id of the node at `index`.
 pub(crate) fn id(index: usize) -> NodeId {
     NodeId::new(index as u32 + 1)
 }
 
 impl Replicas {
-    /// Starts all of them as honest replicas. Their ports are outside the range of outgoing connections, so that they
-    /// stay free while no replica listens there.
+    /// Starts all children as honest replicas. Their ports are outside the ephemeral range, so that they stay free
+    /// while no replica listens there.
     pub(crate) fn start() -> io::Result<Self> {
         let mut addresses = Vec::new();
         for index in 0..REPLICAS {
@@ -86,7 +86,7 @@ impl Replicas {
         self.tell(index, Order::GoOn)
     }
 
-    /// How the replica exited, if it did so by itself.
+    /// Returns the replica's exit status if it exited on its own.
     pub(crate) fn exited(&self, index: usize) -> Option<String> {
         let mut child = self.child(index);
         let status = child.as_mut()?.try_wait().ok()??;
@@ -94,7 +94,7 @@ impl Replicas {
         Some(status.to_string())
     }
 
-    /// The ids of the running processes.
+    /// Returns the ids of the running processes.
     pub(crate) fn processes(&self) -> Vec<u32> {
         let running = (0..REPLICAS).filter_map(|index| self.child(index).as_ref().map(Child::id));
         running.collect()

@@ -1,11 +1,11 @@
-//! Which nodes may be bad.
+//! Tracks the faulty nodes.
 
 use std::sync::Mutex;
 
 use crate::REPLICAS;
 use crate::replicas::id;
 
-/// How many nodes may be bad while the others are a majority.
+/// The maximum number of faulty nodes that leaves a healthy majority.
 pub(crate) const MOST: usize = (REPLICAS - 1) / 2;
 
 /// The current fault of each node.
@@ -13,7 +13,7 @@ pub(crate) const MOST: usize = (REPLICAS - 1) / 2;
 pub(crate) struct Suspects(Mutex<[Option<&'static str>; REPLICAS]>);
 
 impl Suspects {
-    /// Marks a good node as bad: the one that `choose` picks from this many.
+    /// Marks a healthy node as faulty. `choose` picks it, given the number of healthy nodes.
     pub(crate) fn accuse(&self, fault: &'static str, choose: impl FnOnce(usize) -> usize) -> usize {
         let mut suspects = self.0.lock().expect("not poisoned");
         let good: Vec<usize> = (0..REPLICAS)
@@ -24,12 +24,12 @@ impl Suspects {
         index
     }
 
-    /// Marks the node as good from now on.
+    /// Marks the node as healthy.
     pub(crate) fn clear(&self, index: usize) {
         self.0.lock().expect("not poisoned")[index] = None;
     }
 
-    /// The current faults: `2:stopped 5:garbage`.
+    /// Returns the current faults: `2:stopped 5:garbage`.
     pub(crate) fn faults(&self) -> String {
         let suspects = self.0.lock().expect("not poisoned");
         let faults = (0..REPLICAS).filter_map(|index| {

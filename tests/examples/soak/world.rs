@@ -22,13 +22,13 @@ use crate::record::Record;
 use crate::replicas::{Replicas, Role, id};
 use crate::suspects::{MOST, Suspects};
 
-/// How many calls with deadlines are in flight per manager, and how many without.
+/// The number of concurrent calls per manager, with and without deadlines.
 const CALLERS: [(Deadlines, u64); 2] = [(Deadlines::Always, 8), (Deadlines::Never, 4)];
 
 /// How long the callers and faults may take to stop.
 const REST: Duration = Duration::from_secs(120);
 
-/// How often figures are sampled until they are steady.
+/// The sampling interval while waiting for resource usage to settle.
 const SAMPLE: Duration = Duration::from_millis(500);
 
 /// The whole system.
@@ -41,12 +41,12 @@ pub(crate) struct World {
     pub(crate) managers: [Manager; 2],
     /// Whether calls are made and faults injected.
     running: watch::Sender<bool>,
-    /// The number of faults and of managers besides the two.
+    /// The number of active faults and short-lived managers.
     busy: AtomicUsize,
     numbers: AtomicU64,
 }
 
-/// A fault or a manager that exists.
+/// A guard that counts an active fault or a short-lived manager.
 pub(crate) struct Busy<'a>(&'a World);
 
 impl World {
@@ -116,12 +116,12 @@ impl World {
         Busy(self)
     }
 
-    /// A number that no earlier request has used.
+    /// Returns a number that no earlier request has used.
     pub(crate) fn number(&self) -> u64 {
         self.numbers.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// A call to one node with one manager, in a short time.
+    /// Calls one node through one manager, with a short timeout.
     pub(crate) async fn probe(&self, manager: usize, index: usize) -> Result<Reply, NodeError> {
         let node = NumberedNode::new(self.managers[manager].node(id(index))?);
         let request = Request {
@@ -131,7 +131,7 @@ impl World {
         node.call(request).timeout(Duration::from_secs(2)).await
     }
 
-    /// The figures of a quiet state.
+    /// Samples resource usage in a quiet state.
     pub(crate) async fn quiet(&self) -> Figures {
         let start = Instant::now();
         while self.under_way() > 0 || self.busy.load(Ordering::Relaxed) > 0 {
@@ -153,12 +153,12 @@ impl World {
                 }
             }
         }
-        // Managers that were dropped have two seconds to end.
+        // Dropped managers have two seconds to shut down.
         tokio::time::sleep(Duration::from_secs(3)).await;
         self.steady().await
     }
 
-    /// The figures once tasks and descriptors have not changed for a while.
+    /// Samples resource usage once the task and descriptor counts have settled.
     async fn steady(&self) -> Figures {
         let figures = || Figures::of(&self.replicas.processes());
         let mut before = figures();
@@ -191,15 +191,15 @@ impl Drop for Busy<'_> {
     }
 }
 
-/// Runs the code that starts and ends processes, which blocks, on its own thread. The thread never ends, because the
-/// processes that it started would end with it. Nor does its runtime, while the program's own runtime ends.
+/// Runs the blocking code that spawns and kills processes on a dedicated thread. The thread never exits, because its
+/// child processes would die with it. Its runtime also outlives the program's main runtime.
 fn on_a_thread(work: impl Future<Output = ()> + Send + 'static) -> std::io::Result<()> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     std::thread::spawn(move || runtime.block_on(work));
     Ok(())
 }
 
-/// A manager of all replicas that has not connected yet.
+/// Returns a manager of all replicas that has not connected yet.
 pub(crate) fn builder(replicas: &Replicas, transport: Transport) -> ManagerBuilder {
     let second = Duration::from_secs(1);
     let mut builder = Manager::builder()
@@ -214,7 +214,7 @@ pub(crate) fn builder(replicas: &Replicas, transport: Transport) -> ManagerBuild
     }
 }
 
-/// A manager that is connected to all replicas once they are up.
+/// Returns a manager that is connected to all replicas once they are up.
 async fn connect(replicas: &Replicas, transport: Transport) -> Result<Manager, ManagerError> {
     let mut attempts = 0;
     loop {

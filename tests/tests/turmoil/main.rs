@@ -12,7 +12,7 @@ const PORT: u16 = 4000;
 /// How long after its deadline a call may end.
 const GRACE: Duration = Duration::from_millis(10);
 
-/// Makes the runs that the environment asks for, or `seeds` of them, on all processors.
+/// Runs the seeds selected by the environment, or `seeds` of them by default, on all cores.
 fn runs(seeds: u64, run: impl Fn(u64) + Sync) {
     let number = |name| {
         std::env::var(name)

@@ -24,19 +24,19 @@ use super::{GRACE, PORT, runs};
 const SEEDS: u64 = 20;
 const MEMBERS: u32 = 3;
 
-/// How long the network fails.
+/// The duration of network faults.
 const UNREST: Duration = Duration::from_secs(3);
 
-/// How long the members may take to find each other once it has healed.
+/// How long the members may take to reconnect once the network has healed.
 const RECOVERY: Duration = Duration::from_secs(10);
 
-/// The longest time of a call.
+/// The timeout of each call.
 const TIMEOUT: Duration = Duration::from_millis(300);
 
-/// How long a system that has stopped may take to leave nothing behind.
+/// How long a system that has stopped may take to finish cleaning up.
 const QUIET: Duration = Duration::from_secs(3);
 
-/// The systems that run now, by their ids, and whether they are to stop.
+/// The running systems by id, and their shutdown signal.
 #[derive(Clone)]
 struct Running {
     systems: Arc<Mutex<BTreeMap<u32, System>>>,
@@ -66,15 +66,15 @@ impl Running {
         systems.remove(&id);
     }
 
-    /// Waits until the systems are to stop.
+    /// Waits for the shutdown signal.
     async fn stopping(&self) {
         let mut stop = self.stop.subscribe();
-        // Its sender is here.
+        // Cannot fail: `self` holds the sender.
         let _ = stop.wait_for(|stop| *stop).await;
     }
 }
 
-/// Who shall be a member, and on which port of its host, in the eyes of whoever operates the system.
+/// The operator's intended membership, with each member's port.
 #[derive(Clone)]
 struct Plan(Arc<Mutex<BTreeMap<u32, Planned>>>);
 
@@ -107,7 +107,7 @@ impl Plan {
         change(all.get_mut(&id).expect("all are planned"));
     }
 
-    /// Makes the members that `system` knows those of the plan, all the time.
+    /// Keeps the membership of `system` in sync with the plan.
     async fn follow(&self, system: &System) {
         loop {
             for id in (1..=MEMBERS).filter(|id| *id != system.id().get()) {
@@ -132,7 +132,7 @@ impl Plan {
 }
 
 #[test]
-fn members_find_each_other_again_and_lose_no_event_whatever_fails_moves_or_lies() {
+fn members_reconnect_and_lose_no_events_despite_faults_moves_and_impostors() {
     runs(SEEDS, run);
 }
 
@@ -140,7 +140,7 @@ fn name(id: u32) -> String {
     format!("member-{id}")
 }
 
-/// One run.
+/// Runs one seed.
 fn run(seed: u64) {
     fastrand::seed(seed);
     let mut sim = turmoil::Builder::new()
@@ -165,7 +165,7 @@ fn run(seed: u64) {
     }
 }
 
-/// A process that is member `id` of the plan as it is now.
+/// Returns a builder for member `id` of the current plan.
 fn builder(id: u32, plan: &Plan) -> SystemBuilder {
     let members = (1..=MEMBERS).filter(|other| *other == id || plan.of(*other).is_member);
     let members = members.map(|id| (id, plan.address(id)));
@@ -183,7 +183,7 @@ fn builder(id: u32, plan: &Plan) -> SystemBuilder {
     })
 }
 
-/// A member until it crashes. It calls all members all the time.
+/// Runs a member that continuously calls all members, until it crashes.
 async fn member(id: u32, running: Running, plan: Plan) -> Result<(), Box<dyn Error>> {
     let builder = builder(id, &plan);
     let listener = TcpListener::bind(("0.0.0.0", plan.of(id).port)).await?;
@@ -226,8 +226,8 @@ fn alive_tasks() -> usize {
     Handle::current().metrics().num_alive_tasks()
 }
 
-/// A process at another address that claims to be member `id` for a time. The others have to do without that member, and
-/// have it again afterwards.
+/// Runs a process at another address that temporarily claims to be member `id`. The others must work without that
+/// member, and reconnect to it afterwards.
 async fn impostor(
     id: u32,
     begin: Duration,
@@ -255,7 +255,7 @@ fn resolve(address: &str) -> io::Result<Vec<SocketAddr>> {
     Ok(vec![SocketAddr::new(turmoil::lookup(name), port)])
 }
 
-/// Checks that each node is connected and disconnected in turn.
+/// Checks that each node's connect and disconnect events alternate.
 async fn events_alternate(connectivity: Connectivity) {
     let mut connected = BTreeSet::new();
     let mut events = connectivity.events();
@@ -282,7 +282,7 @@ async fn call_for_ever(system: &System) {
     }
 }
 
-/// Waits until the network has healed, and then for the members to find each other.
+/// Waits until the network has healed, and then for the members to reconnect.
 async fn observe(running: Running, plan: Plan) -> Result<(), Box<dyn Error>> {
     sleep(UNREST).await;
     let healed = Instant::now();
@@ -310,12 +310,12 @@ async fn observe(running: Running, plan: Plan) -> Result<(), Box<dyn Error>> {
         assert!(healed.elapsed() < 2 * RECOVERY, "{:?}", running.all());
         sleep(Duration::from_millis(10)).await;
     }
-    // Each process checks that nothing is left in it.
+    // Each process checks that it has leaked no tasks.
     sleep(QUIET).await;
     Ok(())
 }
 
-/// Breaks and mends members and the links between them.
+/// Injects and heals member and link faults.
 struct Unrest {
     rng: Rng,
     elapsed: Duration,
@@ -336,7 +336,7 @@ impl Unrest {
         }
     }
 
-    /// Which member an impostor claims to be, from when until when.
+    /// Picks the id that an impostor claims, and its start and end times.
     fn impostor(&mut self) -> (u32, Duration, Duration) {
         let unrest = u64::try_from(UNREST.as_millis()).expect("it is short");
         let begin = self.rng.u64(0..unrest - 1);
@@ -345,7 +345,7 @@ impl Unrest {
         (id, Duration::from_millis(begin), Duration::from_millis(end))
     }
 
-    /// Starts a member again, perhaps on another port.
+    /// Restarts a member, possibly on another port.
     fn restart(&mut self, id: u32, sim: &mut turmoil::Sim<'_>) {
         if self.rng.bool() {
             self.plan.change(id, |planned| planned.port += 1);

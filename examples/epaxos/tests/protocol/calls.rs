@@ -1,4 +1,4 @@
-//! The quorum calls of leaders: what the replies decide, and what follows.
+//! A model of the leaders' quorum calls and the steps that follow them.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::checks::Violation;
 use crate::world::{Body, Call, Then, World};
 
 impl World {
-    /// A reply arrives, or the leader learns that there is none.
+    /// Delivers a reply or a failure to the leader.
     pub(crate) fn reply(
         &mut self,
         id: NodeId,
@@ -41,7 +41,7 @@ impl World {
         self.conclude(id, call, false)
     }
 
-    /// What the replies so far decide.
+    /// Acts on the replies so far, if they decide the call.
     pub(crate) fn conclude(
         &mut self,
         id: NodeId,

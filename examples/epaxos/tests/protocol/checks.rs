@@ -5,21 +5,21 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use epaxos::{Ballot, Commands, InstanceId, Outcome, Record, Status, Value, interfere};
 use gorums_runtime::NodeId;
 
-/// What a run has broken.
+/// An invariant violation.
 pub(crate) type Violation = String;
 
-/// What all replicas together have done so far.
+/// The combined history of all replicas.
 #[derive(Debug, Default)]
 pub(crate) struct Checks {
-    /// What was committed, by whichever replica was first.
+    /// The first value committed for each instance, by any replica.
     committed: BTreeMap<InstanceId, Value>,
-    /// The instances that were given to commands, as others know.
+    /// The instances announced to other replicas.
     given: BTreeSet<InstanceId>,
-    /// For each instance and ballot, the commands that replicas have voted for in it, and who has.
+    /// The commands voted for and their voters, by instance and ballot.
     voted: BTreeMap<InstanceId, BTreeMap<Ballot, (Commands, BTreeSet<NodeId>)>>,
     /// For each instance, those that were committed before it was proposed and interfere with it.
     before: BTreeMap<InstanceId, BTreeSet<InstanceId>>,
-    /// For each instance, how the first replica has executed it.
+    /// The first execution of each instance, by any replica.
     executed: BTreeMap<InstanceId, Execution>,
     replicas: HashMap<NodeId, Executed>,
 }
@@ -31,7 +31,7 @@ struct Execution {
     writes: Vec<u64>,
 }
 
-/// What one replica has executed since it started.
+/// One replica's executions since it started.
 #[derive(Debug, Default)]
 struct Executed {
     instances: BTreeSet<InstanceId>,
@@ -39,7 +39,7 @@ struct Executed {
 }
 
 impl Checks {
-    /// A command leader gives commands an instance.
+    /// Records that a command leader assigned commands to an instance.
     pub(crate) fn propose(&mut self, instance: InstanceId, commands: &Commands) {
         let committed = self.committed.iter();
         let before = committed.filter(|(_, value)| interfere(&value.commands, commands));
@@ -47,7 +47,7 @@ impl Checks {
         self.before.insert(instance, before);
     }
 
-    /// A command leader tells others that it gave commands an instance, which is durable.
+    /// Records that a command leader announced a durable instance, and checks that the instance is not reused.
     pub(crate) fn pre_accept(&mut self, instance: InstanceId) -> Result<(), Violation> {
         if self.given.insert(instance) {
             Ok(())
@@ -56,8 +56,8 @@ impl Checks {
         }
     }
 
-    /// A record is durable: once a majority has voted for commands in one ballot, all votes in higher ones are for the
-    /// same commands. The proof in the documentation of the crate rests on that.
+    /// Checks a durable record: once a majority has voted for commands in one ballot, all votes in higher ones are for
+    /// the same commands. The proof in the crate documentation relies on this.
     pub(crate) fn record(
         &mut self,
         replica: NodeId,
@@ -87,7 +87,7 @@ impl Checks {
         }
     }
 
-    /// A replica commits: the agreement on values, and that one of two interfering commands depends on the other.
+    /// Checks a commit: replicas agree on the value, and one of any two interfering commands depends on the other.
     pub(crate) fn commit(&mut self, instance: InstanceId, value: &Value) -> Result<(), Violation> {
         if let Some(first) = self.committed.get(&instance) {
             return if first == value {
@@ -108,7 +108,8 @@ impl Checks {
         Ok(())
     }
 
-    /// A replica executes: in the same order as others, and after what was committed when the commands were proposed.
+    /// Checks an execution: it has the same order as at other replicas, and follows the instances committed before its
+    /// proposal.
     pub(crate) fn execute(
         &mut self,
         replica: NodeId,
@@ -122,7 +123,7 @@ impl Checks {
         if !here.instances.insert(instance) {
             return Err(format!("{replica} executed {instance} twice"));
         }
-        // A no-op has no place.
+        // A no-op has no ordering constraints.
         if let Some(before) = self.before.get(&instance)
             && !commands.is_empty()
             && let Some(missing) = before.difference(&here.instances).next()
@@ -146,17 +147,17 @@ impl Checks {
         Ok(())
     }
 
-    /// A replica restarts, and executes all again.
+    /// Records a restart, after which the replica executes everything again.
     pub(crate) fn restart(&mut self, replica: NodeId) {
         self.replicas.remove(&replica);
     }
 
-    /// The instances that were given to commands.
+    /// Returns the proposed instances.
     pub(crate) fn proposed(&self) -> impl Iterator<Item = InstanceId> {
         self.before.keys().copied()
     }
 
-    /// At the end: each replica has executed each instance.
+    /// Checks that every replica has executed every instance by the end of the run.
     pub(crate) fn end(&self, replicas: &[NodeId]) -> Result<(), Violation> {
         for replica in replicas {
             let executed = self.replicas.get(replica).map(|here| &here.instances);
@@ -169,7 +170,7 @@ impl Checks {
         Ok(())
     }
 
-    /// How many instances were committed.
+    /// Returns the number of committed instances.
     pub(crate) fn commits(&self) -> usize {
         self.committed.len()
     }

@@ -1,4 +1,4 @@
-//! The protocol under adversarial orders: messages are delayed, reordered, lost and duplicated, and replicas crash.
+//! The protocol under adversarial schedules: messages are delayed, reordered, lost and duplicated, and replicas crash.
 
 mod calls;
 mod checks;
@@ -14,7 +14,7 @@ use gorums_faults::seeds;
 use random::Statistics;
 
 #[test]
-fn no_order_of_events_breaks_the_protocol() {
+fn invariants_hold_under_random_schedules() {
     let all = Mutex::new(Statistics::default());
     seeds::all_hold(0..200, |seed| {
         let statistics = random::run(seed, None)?;
@@ -28,7 +28,7 @@ fn no_order_of_events_breaks_the_protocol() {
     }
 }
 
-/// The seeds among which the checks find each flaw. Each range begins with the first that shows it: the search would take long.
+/// Seeds that expose each flaw. To keep the test fast, each range starts at the first such seed.
 const FLAWS: [(Flaw, Range<u64>); 12] = [
     (Flaw::SmallerFastQuorum, 7..100),
     (Flaw::BallotsUnchecked, 5..100),

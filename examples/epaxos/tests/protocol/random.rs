@@ -1,4 +1,4 @@
-//! Random runs, each of which its seed determines.
+//! Seeded random runs.
 
 use std::ops::AddAssign;
 
@@ -8,19 +8,19 @@ use fastrand::Rng;
 use crate::checks::Violation;
 use crate::world::World;
 
-/// How many steps a run has before the network heals.
+/// The number of steps before the network heals.
 const STEPS: usize = 400;
 
-/// How often things happen in a run.
+/// The event probabilities of a run.
 #[derive(Debug)]
 struct Weather {
-    /// Commands that clients send in all.
+    /// The total number of client commands.
     commands: u64,
     keys: u64,
     /// Per cent of messages that are lost, or delivered twice.
     lost: u32,
     twice: u32,
-    /// Of 1,000 steps.
+    /// Occurrences per 1,000 steps.
     recoveries: u32,
     crashes: u32,
     impatience: u32,
@@ -43,7 +43,7 @@ impl Weather {
     }
 }
 
-/// What happened in runs.
+/// Event counts of runs.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Statistics {
     pub(crate) commits: usize,
@@ -59,7 +59,7 @@ impl AddAssign for Statistics {
     }
 }
 
-/// One run. In the end all replicas run and reach each other, and have executed everything.
+/// Runs one seed. At the end all replicas are up and connected, and have executed everything.
 pub(crate) fn run(seed: u64, flaw: Option<Flaw>) -> Result<Statistics, Violation> {
     let mut rng = Rng::with_seed(seed);
     let weather = Weather::random(&mut rng);
@@ -101,12 +101,12 @@ pub(crate) fn run(seed: u64, flaw: Option<Flaw>) -> Result<Statistics, Violation
     })
 }
 
-/// Whether something happens that does so in `per_mille` of 1,000 cases.
+/// Returns `true` with a probability of `per_mille` / 1,000.
 fn dice(rng: &mut Rng, per_mille: u32) -> bool {
     rng.u32(..1000) < per_mille
 }
 
-/// New commands, or one that a client sends again.
+/// Returns new commands or a retried one.
 fn batch(rng: &mut Rng, weather: &Weather, commands: &mut Vec<Command>) -> Vec<Command> {
     if dice(rng, 100)
         && let Some(again) = rng.choice(commands.iter())
@@ -134,7 +134,7 @@ fn batch(rng: &mut Rng, weather: &Weather, commands: &mut Vec<Command>) -> Vec<C
     new
 }
 
-/// A message arrives, or does not.
+/// Delivers or drops a message.
 fn arrive(rng: &mut Rng, weather: &Weather, world: &mut World) -> Result<(), Violation> {
     if world.network.is_empty() {
         return Ok(());
@@ -155,7 +155,7 @@ fn arrive(rng: &mut Rng, weather: &Weather, world: &mut World) -> Result<(), Vio
     world.deliver(message)
 }
 
-/// All that is under way comes to an end, and what is unfinished is recovered.
+/// Completes all pending work and recovers unfinished instances.
 fn heal(rng: &mut Rng, world: &mut World) -> Result<(), Violation> {
     let replicas = world.replicas.clone();
     for &replica in &replicas {

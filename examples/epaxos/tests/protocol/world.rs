@@ -10,7 +10,7 @@ use gorums_runtime::NodeId;
 
 use crate::checks::{Checks, Violation};
 
-/// All that there is. Each function is a step, which does nothing unless it is possible.
+/// The whole model. Each method is a step, and does nothing unless that step is enabled.
 #[derive(Debug)]
 pub(crate) struct World {
     pub(crate) replicas: Vec<NodeId>,
@@ -21,9 +21,9 @@ pub(crate) struct World {
     disks: BTreeMap<NodeId, BTreeMap<InstanceId, Record>>,
     pub(crate) running: BTreeMap<NodeId, Running>,
     calls: u64,
-    /// How many commits took the fast path.
+    /// The number of fast-path commits.
     pub(crate) fast: usize,
-    /// How many recoveries came to a conclusion.
+    /// The number of recoveries that reached a decision.
     pub(crate) recovered: usize,
 }
 
@@ -31,10 +31,10 @@ pub(crate) struct World {
 pub(crate) struct Running {
     pub(crate) replica: Replica,
     pub(crate) execution: Execution,
-    /// What is being written to disk, and what leaves the replica afterwards.
+    /// The pending disk writes, each with the output to send afterwards.
     pub(crate) writing: VecDeque<(Option<Write>, Then)>,
     pub(crate) calls: BTreeMap<u64, Call>,
-    /// The ballots for which recoveries have failed.
+    /// The ballots that preempted recoveries.
     pub(crate) outbid: BTreeMap<InstanceId, Ballot>,
 }
 
@@ -97,7 +97,7 @@ impl World {
         world
     }
 
-    /// Starts a replica with what is on its disk.
+    /// Starts a replica from its durable state.
     pub(crate) fn start(&mut self, id: NodeId) -> Result<(), Violation> {
         if self.running.contains_key(&id) {
             return Ok(());
@@ -124,12 +124,12 @@ impl World {
             .try_for_each(|commit| self.execute(id, commit))
     }
 
-    /// Crashes a replica: what is not durable is lost.
+    /// Crashes a replica, losing its volatile state.
     pub(crate) fn crash(&mut self, id: NodeId) {
         self.running.remove(&id);
     }
 
-    /// A client has a replica lead these commands.
+    /// Submits client commands to a replica.
     pub(crate) fn propose(&mut self, id: NodeId, commands: Vec<Command>) {
         let Some(running) = self.running.get_mut(&id) else {
             return;
@@ -141,7 +141,7 @@ impl World {
         running.writing.push_back((write, Then::Broadcast(call)));
     }
 
-    /// A replica begins to recover an instance, unless it knows what was committed.
+    /// Starts a recovery, unless the replica knows that the instance is committed.
     pub(crate) fn recover(&mut self, id: NodeId, instance: InstanceId) {
         let Some(running) = self.running.get_mut(&id) else {
             return;
@@ -156,7 +156,7 @@ impl World {
         running.writing.push_back((write, Then::Broadcast(call)));
     }
 
-    /// The oldest write of a replica becomes durable. Returns whether there was one.
+    /// Completes a replica's oldest write. Returns whether one was pending.
     pub(crate) fn flush(&mut self, id: NodeId) -> Result<bool, Violation> {
         let Some(running) = self.running.get_mut(&id) else {
             return Ok(false);
@@ -209,7 +209,7 @@ impl World {
         }
     }
 
-    /// A leader tells all replicas of a commit that is durable.
+    /// Announces a durable commit to all replicas.
     fn committed(&mut self, id: NodeId, commit: Commit) -> Result<(), Violation> {
         self.multicast(id, Body::Commit(commit.clone()));
         self.execute(id, commit)
@@ -226,7 +226,7 @@ impl World {
         executed.try_for_each(|(instance, outcomes)| self.checks.execute(id, instance, outcomes))
     }
 
-    /// A message does not arrive. If it is one of a call, the leader may notice.
+    /// Drops a message. If it belongs to a call, the leader may notice the failure.
     pub(crate) fn lose(&mut self, message: Message, noticed: bool) -> Result<(), Violation> {
         let (from, to) = match message.body {
             Body::Commit(_) => return Ok(()),
@@ -245,7 +245,7 @@ impl World {
         }
     }
 
-    /// A message arrives.
+    /// Delivers a message.
     pub(crate) fn deliver(&mut self, message: Message) -> Result<(), Violation> {
         let Message {
             from,
@@ -287,12 +287,12 @@ impl World {
         Ok(())
     }
 
-    /// A leader stops waiting for the fast path.
+    /// Fires a leader's fast-path timeout.
     pub(crate) fn hurry(&mut self, id: NodeId, call: u64) -> Result<(), Violation> {
         self.conclude(id, call, true)
     }
 
-    /// The calls that a leader is waiting for.
+    /// Returns the calls that a leader is waiting for.
     pub(crate) fn calls(&self, id: NodeId) -> Vec<u64> {
         let running = self.running.get(&id);
         running.map_or(Vec::new(), |running| {
@@ -300,7 +300,7 @@ impl World {
         })
     }
 
-    /// Whether a replica knows what was committed.
+    /// Returns whether a replica knows that an instance is committed.
     pub(crate) fn knows(&self, id: NodeId, instance: InstanceId) -> bool {
         let running = self.running.get(&id);
         running.is_some_and(|running| running.replica.committed(instance).is_some())

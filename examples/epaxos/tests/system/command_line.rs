@@ -1,4 +1,4 @@
-//! The program as its users run it.
+//! End-to-end tests of the command-line interface.
 
 use harness::peer;
 use harness::run::run;
@@ -33,7 +33,7 @@ fn a_script_runs_on_three_and_on_five_replicas_and_succeeds() {
 }
 
 #[test]
-fn a_script_with_a_command_that_fails_fails() {
+fn failing_command_fails_the_script() {
     let output = run(EPAXOS, &[], "git k\nget\n").expect("it runs");
     let errors: Vec<&str> = text(&output.stderr).lines().collect();
     let expected = [
@@ -54,7 +54,7 @@ fn an_even_number_of_replicas_is_refused() {
 
 #[cfg(unix)]
 #[test]
-fn a_value_outlives_all_processes_that_have_it() {
+fn value_survives_a_restart_of_all_processes() {
     use harness::processes::Processes;
 
     let dir = tempfile::tempdir().expect("a directory");

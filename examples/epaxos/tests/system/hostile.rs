@@ -1,4 +1,4 @@
-//! Messages that no replica sends.
+//! Messages that no correct replica sends.
 
 use std::time::Duration;
 
@@ -35,14 +35,14 @@ fn proposal(replica: u32, number: u64, ballot: Ballot, dependency: u32) -> Propo
     }
 }
 
-/// With which code the first replica has refused.
+/// Returns the status code of the first replica's rejection.
 fn refused<T: std::fmt::Debug>(outcome: Result<T, QuorumCallError>) -> Code {
     let error = outcome.expect_err("all replicas refuse");
     error.errors()[0].code()
 }
 
 #[test]
-fn messages_that_no_replica_sends_are_refused_and_do_no_harm() {
+fn invalid_messages_are_rejected_without_harm() {
     let ballot = |number, replica| Ballot { number, replica };
     let run = simulate(async {
         let start =

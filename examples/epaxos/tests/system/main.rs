@@ -1,4 +1,4 @@
-//! The program, and whole systems under faults.
+//! Fault-injection and command-line tests.
 
 mod command_line;
 mod hostile;

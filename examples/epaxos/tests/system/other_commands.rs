@@ -1,4 +1,4 @@
-//! A replica that has lost its state gives instances away a second time.
+//! A replica that has lost its state reuses instance numbers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ fn a_command_is_acknowledged_only_when_an_instance_holds_it() {
         let replica = MapConfiguration::new(manager.configuration().without([second, third])?);
         let client = Client::new(7, replica, Duration::from_secs(10));
 
-        // The others cannot vote for it yet, but can tell what they know.
+        // The others cannot vote for it yet, but can report their records.
         systems.cut(first, second);
         systems.cut(first, third);
         let known = async {

@@ -1,4 +1,4 @@
-//! Replicas as processes that are killed and stopped, with their state on disk.
+//! Tests that kill and pause real processes with on-disk state.
 
 use gorums_faults::Failure;
 use harness::processes::Processes;
@@ -6,7 +6,7 @@ use harness::workload::Workload;
 
 use crate::registers::Registers;
 
-/// How long the test runs, unless the environment variable `SECONDS` says otherwise.
+/// The test duration. The `SECONDS` environment variable overrides it.
 const SECONDS: u64 = 5;
 
 #[tokio::test(flavor = "multi_thread")]

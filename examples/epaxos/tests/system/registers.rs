@@ -1,4 +1,4 @@
-//! The client, as the harness's workload uses it.
+//! Adapts the client to the fault harness's workload.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ const TIMEOUT: Duration = Duration::from_millis(700);
 pub(crate) struct Registers(Client);
 
 impl Registers {
-    /// A client of all replicas.
+    /// Creates a client of all replicas.
     pub(crate) fn new(manager: &Manager) -> Self {
         let replicas = MapConfiguration::new(manager.configuration());
-        // Some number that no other client has.
+        // A unique client id.
         Self(Client::new(fastrand::u64(1..), replicas, TIMEOUT))
     }
 

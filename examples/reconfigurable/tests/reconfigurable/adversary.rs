@@ -1,4 +1,4 @@
-//! The algorithms over a network that a seed decides.
+//! Tests of the algorithms over a seeded adversarial network.
 
 use std::ops::Range;
 
@@ -15,7 +15,7 @@ use crate::world::{Running, World};
 
 type History = Recorder<registers::Operation<(), u64>, registers::Outcome<u64>>;
 
-/// One run of four clients, three of which also reconfigure.
+/// Runs four clients, three of which also reconfigure.
 fn run(algorithm: Algorithm, seed: u64, flaw: Option<Flaw>) -> Result<(), Failure> {
     let world = World::new(seed, flaw, Invariants::new(algorithm));
     let history = History::new();
@@ -50,7 +50,7 @@ fn run(algorithm: Algorithm, seed: u64, flaw: Option<Flaw>) -> Result<(), Failur
     Ok(())
 }
 
-/// What one client does.
+/// Runs one client's operations.
 async fn operations(
     number: u32,
     client: &impl Reconfigurable,
@@ -64,7 +64,7 @@ async fn operations(
             0 | 1 => Operation::Read,
             2 | 3 => Operation::Write((u64::from(number) << 32 | u64::from(count)).to_string()),
             _ if number < 4 => {
-                // Nobody else adds the same, or removes it at the same time. So some replicas are always left.
+                // No other client adds the same replica or removes it concurrently, so some replicas always remain.
                 let added = (rng.u32(..4) > 0).then_some(100 * number + count);
                 let present = client.configuration().added;
                 let few = if added.is_some() { 0 } else { 3 };
@@ -84,7 +84,7 @@ async fn operations(
     Ok(())
 }
 
-/// Performs and records an operation. Whether it returned.
+/// Performs and records an operation. Returns whether it completed.
 async fn perform(
     number: u32,
     client: &impl Reconfigurable,
@@ -145,8 +145,7 @@ pub(crate) const ALL: [Algorithm; 4] = [
     Algorithm::SmartMerge,
 ];
 
-/// The seeds among which the checks find each flaw. A range of a rare one begins shortly before the first that shows it: the
-/// search would take long.
+/// Seeds that expose each flaw. To keep the test fast, a rare flaw's range starts shortly before the first such seed.
 const FLAWS: [(Flaw, &[Algorithm], Range<u64>); 10] = [
     (Flaw::SmallQuorum, &ALL, 0..100),
     (Flaw::NoWriteBack, &ALL, 0..500),
@@ -156,7 +155,7 @@ const FLAWS: [(Flaw, &[Algorithm], Range<u64>); 10] = [
     (Flaw::BallotUnchecked, &[Algorithm::Rambo], 0..100),
     (Flaw::VotesNotPersisted, &[Algorithm::Rambo], 280..1000),
     (Flaw::NoLatticeAgreement, &[Algorithm::SmartMerge], 0..100),
-    // Four clients have to meet for it, which they first do late.
+    // This needs a race among four clients, which no early seed produces.
     (Flaw::OneCollect, &[Algorithm::DynaStore], 1250..2000),
     (Flaw::EagerCommit, &[Algorithm::SpSnStore], 0..200),
 ];
@@ -171,8 +170,8 @@ fn each_flaw_is_found() {
     }
 }
 
-/// Ten times, all replicas are replaced one by one, and those that only old configurations have are stopped. A client that has
-/// slept all the while finds the newest configuration if one replica of the one that it knows is still there.
+/// Replaces all replicas one by one, ten times over, and stops the removed ones. A client that was idle throughout must
+/// find the newest configuration if one replica of its stale configuration is still up.
 fn wake_up(algorithm: Algorithm, seed: u64) -> Result<(), Failure> {
     let world = World::new(seed, None, Invariants::new(algorithm));
     world.end_faults();
@@ -222,7 +221,7 @@ fn wake_up(algorithm: Algorithm, seed: u64) -> Result<(), Failure> {
 }
 
 #[test]
-fn a_client_ten_configurations_behind_is_told_the_newest_one() {
+fn client_ten_configurations_behind_is_redirected() {
     seeds::all_hold(0..20, |seed| {
         ALL.iter().try_for_each(|it| wake_up(*it, seed))
     });

@@ -1,4 +1,4 @@
-//! The program as its users run it.
+//! End-to-end tests of the command-line interface.
 
 use harness::peer;
 use harness::run::run;
@@ -44,7 +44,7 @@ fn a_comparison_has_a_row_for_each_algorithm() {
 }
 
 #[test]
-fn a_script_with_a_command_that_fails_fails() {
+fn failing_command_fails_the_script() {
     let script = "reed\nwrite\nchange 4\nchange -1 -2 -3\ntolerate 0 1\ncompare 0\nchange +9\n";
     let output = run(RECONFIGURABLE, &[], script).expect("it runs");
     let errors: Vec<&str> = text(&output.stderr).lines().collect();
@@ -68,7 +68,7 @@ fn a_script_with_a_command_that_fails_fails() {
 }
 
 #[test]
-fn arguments_that_are_wrong_are_named() {
+fn errors_name_the_invalid_argument() {
     for (arguments, word) in [
         (&["serve", "--id", "0"][..], "--id"),
         (&["client", "--peers", "127.0.0.1:4001"], "--peers"),
@@ -83,7 +83,7 @@ fn arguments_that_are_wrong_are_named() {
 
 #[cfg(unix)]
 #[test]
-fn a_new_process_finds_the_replicas_of_now() {
+fn new_process_finds_the_current_replicas() {
     use harness::processes::Processes;
 
     let dir = tempfile::tempdir().expect("a directory");
@@ -95,7 +95,7 @@ fn a_new_process_finds_the_replicas_of_now() {
     };
     let changed = client("write v\nchange +4 -1\nchange +5 -2\nchange +6 -3\n");
     assert!(text(&changed.stdout).ends_with("[4, 5, 6] without [1, 2, 3]\n"));
-    // One of the old replicas is enough to tell.
+    // One of the old replicas is enough to redirect the client.
     for at in [0, 2] {
         nodes.kill(at).expect("it runs");
     }

@@ -1,4 +1,4 @@
-//! What has to hold after each step.
+//! The invariants checked after each step.
 
 use std::collections::HashMap;
 
@@ -7,12 +7,12 @@ use gorums_runtime::NodeId;
 use reconfigurable::Register;
 use reconfigurable::proto::{Algorithm, Blueprint};
 
-/// What has been seen so far.
+/// The history observed so far.
 pub(crate) struct Invariants {
     algorithm: Algorithm,
     /// The configurations that were installed, in their order.
     installed: Vec<Blueprint>,
-    /// What follows each configuration.
+    /// The successors of each configuration.
     next: HashMap<Blueprint, Vec<Blueprint>>,
     /// The greatest tag of an operation that has returned.
     pub(crate) returned: (u64, u64),
@@ -45,7 +45,7 @@ impl Invariants {
         Ok(())
     }
 
-    /// The configurations that are installed form a chain, and a quorum of each has all values that were returned.
+    /// Checks that the installed configurations form a chain, and that a quorum of each covers all returned values.
     fn check_installed<'a>(
         &mut self,
         cur: &Blueprint,
@@ -76,7 +76,7 @@ impl Invariants {
         Ok(())
     }
 
-    /// RAMBO: one configuration follows each. SmartMerge: all configurations form a chain.
+    /// Checks that each configuration has one successor (RAMBO), or that all form a chain (SmartMerge).
     fn check_next(&mut self, this: &Blueprint, next: &[Blueprint]) -> Result<(), Failure> {
         for next in next {
             if self.next.get(this).is_some_and(|seen| seen.contains(next)) {

@@ -1,4 +1,4 @@
-//! The register under faults, and the program as its users run it.
+//! Fault-injection and command-line tests.
 
 mod adversary;
 mod command_line;

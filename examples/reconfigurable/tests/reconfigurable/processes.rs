@@ -1,4 +1,4 @@
-//! Nodes as processes that are killed and stopped, with their state on disk.
+//! Tests that kill and pause real processes with on-disk state.
 
 use gorums_faults::Failure;
 use harness::processes::Processes;
@@ -6,7 +6,7 @@ use harness::processes::Processes;
 use crate::adversary::ALL;
 use crate::registers::{NODES, clients, workload};
 
-/// How long the test runs with each algorithm, unless the environment variable `SECONDS` says otherwise.
+/// The test duration per algorithm. The `SECONDS` environment variable overrides it.
 const SECONDS: u64 = 3;
 
 #[tokio::test(flavor = "multi_thread")]

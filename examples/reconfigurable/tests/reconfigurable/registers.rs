@@ -1,4 +1,4 @@
-//! The client, as the harness's workload uses it.
+//! Adapts the client to the fault harness's workload.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -9,16 +9,16 @@ use harness::workload::{self, Outcome, Workload};
 use reconfigurable::proto::{Algorithm, Blueprint};
 use reconfigurable::{Client, Flaw, Network, Operation, Reconfigurable, Session};
 
-/// How long each call may take.
+/// The timeout of each call.
 const TIMEOUT: Duration = Duration::from_millis(300);
 
-/// How many nodes there are, of which the first three are replicas at first.
+/// The number of nodes. The first three are the initial replicas.
 pub(crate) const NODES: u32 = 7;
 
 /// A register whose values are numbers, and which is reconfigured now and then.
 pub(crate) struct Registers {
     client: Client<Network>,
-    /// What this client still has to change.
+    /// This client's pending reconfiguration.
     change: Mutex<Option<Blueprint>>,
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn clients(algorithm: Algorithm, flaw: Option<Flaw>) -> impl Fn(Manag
     move |manager| {
         let number = last.fetch_add(1, Ordering::Relaxed) + 1;
         let network = Network::new(manager, CallOptions::new().with_timeout(TIMEOUT));
-        // Some number that no other client has.
+        // A unique client id.
         let id = fastrand::u64(1..);
         let session = Session::new(id, network, Blueprint::of(1..=3)).with_flaw(flaw);
         let change = match number {
@@ -44,7 +44,7 @@ pub(crate) fn clients(algorithm: Algorithm, flaw: Option<Flaw>) -> impl Fn(Manag
     }
 }
 
-/// One register.
+/// Returns a workload with one register.
 pub(crate) fn workload() -> Workload {
     Workload {
         keys: 1,
@@ -53,7 +53,7 @@ pub(crate) fn workload() -> Workload {
 }
 
 impl Registers {
-    /// Now and then makes this client's change, until it is made.
+    /// Occasionally attempts this client's reconfiguration, until it succeeds.
     async fn reconfigure(&self) {
         let change = self.change.lock().expect("nobody panics with it").clone();
         let Some(change) = change.filter(|_| fastrand::u32(..10) == 0) else {

@@ -1,4 +1,4 @@
-//! A replica that always answers last, and is the only one that knows what follows the configuration.
+//! A replica that always answers last, and is the only one that knows the configuration's successor.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -14,7 +14,7 @@ use crate::adversary::ALL;
 /// More calls than any operation needs here.
 const CALLS: usize = 100;
 
-/// Replicas in memory. A call waits only for as many replies as it needs, and those of greater ids are the first.
+/// Replicas in memory. A call waits only for as many replies as it needs, and higher ids reply first.
 struct Replicas(Mutex<State>);
 
 struct State {
@@ -27,7 +27,7 @@ struct State {
 struct NoEnd;
 
 impl Replicas {
-    /// Replicas 1 to 3, of which only the first knows that `next` follows `this`.
+    /// Creates replicas 1 to 3, of which only the first knows that `next` follows `this`.
     fn new(algorithm: Algorithm, this: &Blueprint, next: &Blueprint) -> Self {
         let ids = (1..=3).map(NodeId::new);
         let mut registers: BTreeMap<_, _> = ids.map(|id| (id, Register::default())).collect();
@@ -79,7 +79,7 @@ impl Access for Replicas {
 }
 
 #[test]
-fn an_operation_ends_though_reads_do_not_wait_for_the_replica_that_knows_what_follows() {
+fn operation_terminates_when_only_a_straggler_knows_the_successor() {
     for algorithm in ALL {
         // Writes need both replicas, reads one of them.
         let this = Blueprint::of([1, 2]);

@@ -1,5 +1,5 @@
-//! A network and machines in memory, whose every step a seed decides: messages are delivered in any order, lost and repeated, and
-//! replicas crash and go on with what is on their disks.
+//! A seeded in-memory model of the network and machines. Messages are reordered, dropped and duplicated, and replicas
+//! crash and restart from their disks.
 
 use std::any::Any;
 use std::collections::{BTreeMap, HashMap};
@@ -16,7 +16,7 @@ use reconfigurable::{Access, Flaw, InvalidRequest, Register, Request};
 
 use crate::invariants::Invariants;
 
-/// A world. Clones are the same one.
+/// The model. Clones share its state.
 #[derive(Clone)]
 pub(crate) struct World(Arc<Mutex<State>>);
 
@@ -47,7 +47,7 @@ struct Message {
     content: Content,
 }
 
-/// What a client does.
+/// A running client.
 pub(crate) type Running<'a> = Pin<Box<dyn Future<Output = Result<(), Failure>> + 'a>>;
 
 type Answer = Arc<dyn Any + Send + Sync>;
@@ -91,7 +91,7 @@ impl World {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Lets the clients go on until all have ended.
+    /// Runs the clients to completion.
     pub(crate) fn run(&self, clients: &mut Vec<Running<'_>>) -> Result<(), Failure> {
         let mut context = Context::from_waker(Waker::noop());
         for _ in 0..200_000 {
@@ -117,7 +117,7 @@ impl World {
         Err("some operation does not end".into())
     }
 
-    /// From now on nothing fails, but for the machines that are gone.
+    /// Stops injecting faults. Removed machines stay down.
     pub(crate) fn end_faults(&self) {
         self.state().has_faults = false;
     }
@@ -131,7 +131,7 @@ impl World {
         Ok(())
     }
 
-    /// Takes machines away for good.
+    /// Removes machines permanently.
     pub(crate) fn remove(&self, ids: impl IntoIterator<Item = u32>) {
         let mut state = self.state();
         for id in ids {
@@ -297,7 +297,7 @@ impl Access for World {
                 .clone()
                 .any(|(_, reply)| request.is_settled_by(reply));
             let outcome = if is_settled || quorums.is_quorum_of(replies.clone().map(|it| it.0)) {
-                // One of each replica, whatever was repeated.
+                // Keep one reply per replica, dropping duplicates.
                 let replies: BTreeMap<_, _> = replies.collect();
                 Ok(replies.into_values().cloned().collect())
             } else if pending.has_failed {

@@ -1,4 +1,4 @@
-//! The uses of items.
+//! Generates code that uses each public item.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -18,7 +18,7 @@ const UNSTABLE: [&str; 3] = [
     "std::marker::UnsafeUnpin",
 ];
 
-/// Uses all public items of the crate that `json` describes.
+/// Generates a module that uses all public items of the crate that `json` describes.
 pub(crate) fn program(json: &Value) -> String {
     let names = Names::new(json);
     let mut uses = HEADER.to_owned();
@@ -76,7 +76,7 @@ fn of_item(names: &Names<'_>, path: &str, item: &Value) -> Vec<String> {
     lines
 }
 
-/// The names of the parameters, in angle brackets.
+/// Returns the names of the parameters, in angle brackets.
 fn arguments(generics: &Value) -> String {
     let names: Vec<_> = each(&generics["params"])
         .filter_map(|param| param["name"].as_str())
@@ -88,7 +88,7 @@ fn arguments(generics: &Value) -> String {
     }
 }
 
-/// A wrapper around a type, whose functions have the signatures that those of the type had, and call them.
+/// Generates a wrapper type whose functions have the recorded signatures and forward to the wrapped type.
 fn wrapper<'v>(
     names: &Names<'_>,
     this: &str,
@@ -152,7 +152,7 @@ fn in_module(mut lines: Vec<String>) -> Vec<String> {
     lines
 }
 
-/// Uses the functions of an impl of a type with the `generics`. Traits are added to those of the same type.
+/// Generates uses of the functions in an impl for a type with `generics`. Implemented traits are collected per type.
 fn of_impl(
     names: &Names<'_>,
     of: &Value,
@@ -171,7 +171,7 @@ fn of_impl(
         names,
         this: this.clone(),
     };
-    // The compiler's own impls leave out the bounds.
+    // Synthetic impls omit the bounds.
     let generics = if of["is_synthetic"] == true {
         generics
     } else {
@@ -185,7 +185,7 @@ fn of_impl(
     }
     let implemented = renderer.path(&of["trait"])?;
     params.retain(|param| param != "'_");
-    // Generic ones would need their parameters where the trait is named.
+    // Generic traits would need their parameters where the trait is named.
     let arguments = implemented
         .split_once('<')
         .map_or("", |(_, arguments)| arguments);
@@ -195,7 +195,7 @@ fn of_impl(
             .iter()
             .any(|param| param.split(':').next() == Some(word))
     });
-    // Conditions on what is inside the type: a type that is not generic has none.
+    // These impls are conditional on the type's contents. A non-generic type has no such conditions.
     let is_derived = of["is_synthetic"] == true
         && (each(&of["generics"]["where_predicates"]).next().is_some() || params.len() > 1);
     let is_unstable = UNSTABLE.contains(&implemented.as_str());
@@ -219,7 +219,7 @@ fn of_trait(names: &Names<'_>, path: &str, of: &Value) -> Option<Vec<String>> {
     wrapper(names, "It", params, &conditions, items)
 }
 
-/// A function of the same signature that calls the function.
+/// Generates a forwarding function with the same signature.
 fn function(
     renderer: &Renderer<'_>,
     item: &Value,
@@ -257,7 +257,7 @@ fn function(
         output => format!(" -> {}", renderer.ty(output)?),
     };
     let params = renderer.params(&of["generics"]["params"])?;
-    // Functions that name a type and take none of it cannot infer it.
+    // A type parameter that appears in no argument cannot be inferred.
     let given = params.iter().filter(|param| !param.starts_with('\''));
     let given: Vec<_> = given
         .filter_map(|param| param.trim_start_matches("const ").split(':').next())
@@ -281,7 +281,7 @@ fn function(
     ))
 }
 
-/// Reads the public fields of a struct.
+/// Generates code that reads the public fields of a struct.
 fn fields(renderer: &Renderer<'_>, this: &str, of: &Value) -> Option<Vec<String>> {
     let plain = each(&of["kind"]["plain"]["fields"]);
     let params = renderer.params(&of["generics"]["params"])?.join(", ");
@@ -299,7 +299,7 @@ fn fields(renderer: &Renderer<'_>, this: &str, of: &Value) -> Option<Vec<String>
     Some(lines.collect())
 }
 
-/// Matches the variants of an enum: all, if there can be no others.
+/// Generates a match on an enum's variants, which is exhaustive if the enum is.
 fn variants(names: &Names<'_>, path: &str, item: &Value) -> Option<Vec<String>> {
     let of = &item["inner"]["enum"];
     let renderer = Renderer {

@@ -1,5 +1,5 @@
-//! Writes a module that uses all public items of a crate by their names and types, from the JSON that rustdoc writes of it. A
-//! later version of the crate with which the module still compiles has them all.
+//! Generates, from a crate's rustdoc JSON, a module that uses every public item by name and type. If the module
+//! compiles against a later version, that version still has all the items.
 
 mod items;
 mod names;

@@ -1,10 +1,10 @@
-//! The paths by which a program names items.
+//! Resolves the public paths of items.
 
 use std::collections::HashMap;
 
 use serde_json::Value;
 
-/// Where items of other crates are in public, which rustdoc does not say: it has the path of their definition.
+/// The public paths of external items. Rustdoc records only where they are defined.
 const ELSEWHERE: &[(&str, &str)] = &[
     (
         "alloc::collections::btree::map::BTreeMap",
@@ -171,7 +171,7 @@ impl<'a> Names<'a> {
             let (Some(id), Some(name)) = (id.as_u64(), name.as_str()) else {
                 continue;
             };
-            // The guide is there for rustdoc alone.
+            // The guide exists only for rustdoc.
             if item["visibility"] != "public" && import.is_null() || name == "guide" {
                 continue;
             }
@@ -189,12 +189,12 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// The item, or null if it is of another crate or hidden.
+    /// Returns the item, or null if it is external or hidden.
     pub(crate) fn item(&self, id: &Value) -> &'a Value {
         &self.json["index"][id.to_string()]
     }
 
-    /// The items that have a path, in its order.
+    /// Returns the items that have a public path, sorted by path.
     pub(crate) fn public(&self) -> Vec<(&str, &'a Value)> {
         let items = self.own.iter();
         let mut items: Vec<_> = items
@@ -204,7 +204,7 @@ impl<'a> Names<'a> {
         items
     }
 
-    /// The path of an item of any crate, unless it has none that is known.
+    /// Returns the path of an item from any crate, if known.
     pub(crate) fn path(&self, id: &Value) -> Option<String> {
         if let Some(path) = self.own.get(&id.as_u64()?) {
             return Some(path.clone());
@@ -217,7 +217,7 @@ impl<'a> Names<'a> {
         }
         match parts[0] {
             "core" | "alloc" | "std" => Some(format!("std{}", &path[parts[0].len()..])),
-            // All are at its root.
+            // This crate exports all items from its root.
             "gorums_quorum" => Some(format!("::gorums_quorum::{}", parts.last()?)),
             // Only from another crate: in the runtime itself, an item without a path is hidden.
             "gorums_runtime" if self.json["paths"][id.to_string()]["crate_id"] != 0 => {

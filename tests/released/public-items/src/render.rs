@@ -1,17 +1,17 @@
-//! Types and generics as Rust has them. What names an item without a known path is `None`.
+//! Renders types and generics as Rust source. Yields `None` for anything that refers to an item without a known path.
 
 use serde_json::Value;
 
 use crate::names::Names;
 
-/// Renders what belongs to one item.
+/// A renderer for the types and generics of one item.
 pub(crate) struct Renderer<'a> {
     pub(crate) names: &'a Names<'a>,
-    /// What `Self` is.
+    /// The type that `Self` stands for.
     pub(crate) this: String,
 }
 
-/// The elements of an array, or none.
+/// Returns the elements of an array, or none.
 pub(crate) fn each(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
@@ -114,7 +114,7 @@ impl Renderer<'_> {
     }
 
     pub(crate) fn bounds(&self, bounds: &Value) -> Option<String> {
-        // Which lifetimes a type captures follows from the edition.
+        // The edition determines the captured lifetimes.
         let bounds = each(bounds).filter(|bound| bound.get("use").is_none());
         self.list(bounds, " + ", |bound| {
             let Some(of) = bound.get("trait_bound") else {
@@ -131,7 +131,7 @@ impl Renderer<'_> {
         })
     }
 
-    /// The parameters with their bounds, without those of `impl Trait`.
+    /// Returns the parameters with their bounds, without those of `impl Trait`.
     pub(crate) fn params(&self, params: &Value) -> Option<Vec<String>> {
         let params = each(params).filter(|param| param["kind"]["type"]["is_synthetic"] != true);
         let params = params.map(|param| {
@@ -152,7 +152,7 @@ impl Renderer<'_> {
         params.collect()
     }
 
-    /// The conditions, with ` where` before them if there are any.
+    /// Renders the `where` clause, which is empty if there are no predicates.
     pub(crate) fn conditions(&self, generics: &Value) -> Option<String> {
         let conditions = self.list(each(&generics["where_predicates"]), ", ", |condition| {
             if let Some(of) = condition.get("lifetime_predicate") {
