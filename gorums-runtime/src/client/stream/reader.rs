@@ -76,7 +76,10 @@ impl Reader<'_> {
                 }
                 Err(status) => return status,
             }
-            if let Err(status) = self.deliver_all() {
+            let delivered = self.deliver_all();
+            // Even after an error: the end of the stream wakes only unanswered calls.
+            self.woken.drain(..).for_each(Waker::wake);
+            if let Err(status) = delivered {
                 return status;
             }
             reads += 1;
@@ -88,7 +91,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Delivers the messages that have arrived.
+    /// Delivers the messages that have arrived. The caller must wake the calls left in `woken`.
     fn deliver_all(&mut self) -> Result<(), Status> {
         let Self {
             driver,
@@ -128,7 +131,6 @@ impl Reader<'_> {
                 woken.drain(..).for_each(Waker::wake);
             }
         }
-        woken.drain(..).for_each(Waker::wake);
         Ok(())
     }
 }

@@ -6,7 +6,9 @@ use prost::bytes::Bytes;
 use tests::golden::proto::storage_gorums::{StorageConfiguration, StorageNode};
 use tests::golden::proto::{ReadResponse, WriteRequest};
 use tests::network::Network;
+use tests::soon;
 use tokio::task::JoinHandle;
+use tonic::codec::CompressionEncoding;
 use tonic::{Code, Status};
 
 use crate::wire::bytes::hex;
@@ -258,4 +260,28 @@ async fn reply_with_oversized_metadata_fails_its_call() {
     let error = call.await.expect("no panic").expect_err("too much");
     assert_eq!(error.code(), Code::ResourceExhausted, "{error}");
     assert_eq!(pair.finish().await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn reply_is_delivered_if_the_next_message_breaks_the_stream() {
+    let network = Network::new(Transport::NodeStream);
+    let mut node = RawNode::serve(&network, 1, Kind::Extended);
+    let builder = network
+        .manager(1)
+        .accept_compressed(CompressionEncoding::Gzip);
+    let manager = builder.connect_lazy().await.expect("a manager");
+    let client = StorageNode::new(manager.nodes().next().expect("a node"));
+    let answered = read(&client);
+    let mut stream = node.stream().await;
+    let request = stream.request().await;
+    let unanswered = read(&client);
+    stream.request().await;
+
+    // Both travel in one DATA frame. The second has an uncompressed size, but no compressed payload.
+    stream.reply(&Message::reply_to(&request).with(&value("v")));
+    stream.reply_bytes(Bytes::from_static(&[12 << 3, 1]));
+    let reply = soon("the reply", answered).await.expect("no panic");
+    assert_eq!(reply.expect("a reply"), value("v"));
+    let failure = soon("the failure", unanswered).await.expect("no panic");
+    failure.expect_err("the stream broke");
 }
