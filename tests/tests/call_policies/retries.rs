@@ -4,7 +4,9 @@ use futures::StreamExt;
 use gorums_runtime::codegen::Caller;
 use gorums_runtime::{AggregateCall, Backoff, CallOptions, Retry};
 use tests::generated::disk::Job;
+use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::generated::disk::disk_gorums::methods::Read;
+use tests::network::Network;
 use tests::on_both;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
@@ -135,6 +137,29 @@ async fn may_be_handled_covers_all_attempts() {
             let error = all.await.expect_err("dead");
             assert_eq!(error.errors()[0].may_be_handled(), may_be_handled);
         }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn closing_the_manager_ends_the_back_off() {
+    on_both(async |transport| {
+        // The only node is down.
+        let builder = Network::new(transport).manager(1);
+        let manager = builder.connect_lazy().await.expect("a manager");
+        let slow = retry(2).with_backoff(Backoff::new(60 * SECOND, 60 * SECOND));
+        let disk = DiskConfiguration::new(manager.configuration())
+            .with_options(CallOptions::new().with_retry(slow));
+        let node = disk.node(Network::id(1)).expect("a node");
+        let single = tokio::spawn(node.get(EMPTY).into_future());
+        let quorum = tokio::spawn(disk.read(EMPTY).all().into_future());
+        sleep(SECOND).await;
+        assert!(!single.is_finished() && !quorum.is_finished());
+        manager.close();
+        sleep(SECOND).await;
+        assert!(single.is_finished() && quorum.is_finished());
+        single.await.expect("no panic").expect_err("closed");
+        quorum.await.expect("no panic").expect_err("closed");
     })
     .await;
 }

@@ -1,11 +1,13 @@
 //! The state of per-node retries within one call.
 
+use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::{Buf, BufMut, Bytes};
 use futures::FutureExt;
 use prost::encoding::{DecodeContext, WireType, skip_field};
 use prost::{DecodeError, Message};
+use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::Status;
 
 use super::encoded::Encoded;
@@ -21,8 +23,8 @@ pub(crate) struct Attempts {
     failures: u32,
     /// Whether the node may have handled an earlier attempt.
     may_be_handled: bool,
-    /// The timer for the next attempt.
-    backoff: DeadlineTimer,
+    /// The timer for the next attempt, and the signal that the node has closed.
+    backoff: Option<(DeadlineTimer, Pin<Box<WaitForCancellationFutureOwned>>)>,
 }
 
 impl Attempts {
@@ -31,7 +33,7 @@ impl Attempts {
             policy,
             failures: 0,
             may_be_handled: false,
-            backoff: DeadlineTimer::Never,
+            backoff: None,
         }
     }
 
@@ -48,16 +50,20 @@ impl Attempts {
         if will_retry {
             // The retry would otherwise meet the same remembered connection error.
             node.channels().expedite();
-            self.backoff = Deadline::after(Some(delay)).timer();
+            let closed = node.tasks().closed().clone().cancelled_owned();
+            self.backoff = Some((Deadline::after(Some(delay)).timer(), Box::pin(closed)));
         }
         will_retry
     }
 
-    /// Completes once for each scheduled attempt, when it is due.
+    /// Completes once for each scheduled attempt, when it is due. If the node closes, the attempt
+    /// is due at once, so that its failure ends the wait.
     pub(crate) fn poll_due(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.backoff
-            .poll_unpin(cx)
-            .map(|()| self.backoff = DeadlineTimer::Never)
+            .take_if(|(timer, closed)| {
+                timer.poll_unpin(cx).is_ready() || closed.poll_unpin(cx).is_ready()
+            })
+            .map_or(Poll::Pending, |_| Poll::Ready(()))
     }
 
     /// Removes the "never sent" mark from the last status if an earlier attempt may have arrived.
