@@ -38,6 +38,7 @@ const ALWAYS_USABLE: &[Setter] = &[
     Setter::Server(|it, _, size| it.window_size(size)),
     Setter::Client(|it, time, _| it.backoff(Backoff::new(time, time))),
     Setter::Client(|it, _, size| it.straggler_limit(size)),
+    Setter::Client(|it, time, _| it.max_lag(time)),
     Setter::Client(|it, _, size| it.one_way_limit(size)),
     Setter::Client(|it, _, size| it.queue_limit(size, size)),
     Setter::Client(|it, _, size| it.reply_limit(size, size)),
@@ -64,6 +65,7 @@ const ZERO_REJECTS: &[Setter] = &[
     Setter::Client(|it, _, size| it.max_message_size(size)),
     Setter::Server(|it, _, size| it.max_message_size(size)),
     Setter::Server(|it, _, size| it.max_connections(size)),
+    Setter::Client(|it, time, _| it.default_timeout(time).admission_control()),
     Setter::CallTimeout,
     Setter::HandlerTimeout,
 ];
