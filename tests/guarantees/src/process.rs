@@ -256,11 +256,15 @@ impl Setup<'_> {
             .backoff(Backoff::new(MAX_BACKOFF / 8, MAX_BACKOFF))
             .resolver(move |name| ready(Ok(vec![dns.network().resolve(&name)])))
             .connector(move |address| {
-                let exit = world.history().processes[id].exit;
-                if exit.is_some_and(|exit| exit.ended <= world.now()) {
-                    return ready(Err(io::ErrorKind::NetworkDown.into()));
+                let world = Arc::clone(&world);
+                async move {
+                    world.booted.cancelled().await;
+                    let exit = world.history().processes[id].exit;
+                    if exit.is_some_and(|exit| exit.ended <= world.now()) {
+                        return Err(io::ErrorKind::NetworkDown.into());
+                    }
+                    world.network().connect(host, address)
                 }
-                ready(world.network().connect(host, address))
             });
         if self.world.has(Feature::SmallWindows) {
             builder = builder.window_size(self.limit(16) << 16);

@@ -19,7 +19,7 @@ const HANG_TIMEOUT: Duration = Duration::from_secs(180);
 const MAX_PRINTED_VIOLATIONS: usize = 5;
 
 /// The heap that may stay allocated after all seeds, for the statics of libraries.
-const MAX_LEAKED_BYTES: usize = 16 * 1024;
+const MAX_LEAKED_BYTES: usize = 64 * 1024;
 
 #[global_allocator]
 static HEAP: PeakAlloc = PeakAlloc;

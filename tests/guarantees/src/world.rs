@@ -9,6 +9,7 @@ use futures::future::join_all;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
 use crate::caller::{self, Target};
 use crate::faults;
@@ -22,6 +23,8 @@ use crate::scenario::{Feature, Mode, Scenario};
 pub(crate) struct World {
     pub(crate) scenario: Scenario,
     start: Instant,
+    /// Cancelled once all servers listen. Earlier connection attempts wait, so that none is refused without a fault.
+    pub(crate) booted: CancellationToken,
     rng: Mutex<Rng>,
     budget: Mutex<Budget>,
     history: Mutex<History>,
@@ -39,6 +42,7 @@ impl World {
         let hosts = network.hosts.clone();
         let world = Arc::new(Self {
             start: Instant::now(),
+            booted: CancellationToken::new(),
             rng: Mutex::new(rng),
             budget: Mutex::new(Budget::new(&scenario)),
             history: Mutex::default(),
@@ -51,6 +55,7 @@ impl World {
         for host in hosts {
             Process::start(&world, host).await;
         }
+        world.booted.cancel();
         world
     }
 
