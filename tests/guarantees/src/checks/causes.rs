@@ -148,18 +148,19 @@ impl Checker<'_> {
                 && calls.any(|other| stream(other) == stream(call) && is_oversized(other)))
     }
 
-    /// Returns whether a full backlog can keep `call` on an aged connection for longer than that stays open.
+    /// Returns whether backpressure can keep `call` on an aged connection for longer than that stays open.
     fn may_miss_handover(&self, call: &Call, has_started: bool) -> bool {
-        let has_short_grace = self.scenario.has(Feature::ShortGrace);
+        let has = |feature| self.scenario.has(feature);
+        // A client accepts calls on the old connection for only one second.
+        let client_closes = call.is_reverse
+            && !has_started
+            && (has(Feature::SmallLimits)
+                || (has(Feature::SmallWindows) && has(Feature::LargePayloads)));
         // After the grace period, a server waits for its own handlers but not for those of its client.
-        let is_exposed = if call.is_reverse {
-            has_short_grace || !has_started
-        } else {
-            has_short_grace && !has_started
-        };
-        is_exposed
-            && self.scenario.has(Feature::ConnectionAgeing)
-            && self.scenario.has(Feature::SmallLimits)
+        let server_closes = (call.is_reverse || !has_started)
+            && has(Feature::SmallLimits)
+            && has(Feature::ShortGrace);
+        has(Feature::ConnectionAgeing) && (client_closes || server_closes)
     }
 
     /// Returns whether admission control may have rejected `call`, which it does for all nodes or none.
