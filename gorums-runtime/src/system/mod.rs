@@ -342,6 +342,15 @@ async fn log_peer_events(own: NodeId, mut peers: ConnectivityEvents) {
     }
 }
 
+/// Frees the replica even if the runtime shuts down before the system stops. See [`ReverseService::end`].
+struct EndOnDrop(ReverseService);
+
+impl Drop for EndOnDrop {
+    fn drop(&mut self) {
+        self.0.end();
+    }
+}
+
 impl RunningSystem {
     fn start(
         own: NodeId,
@@ -353,7 +362,8 @@ impl RunningSystem {
         let stop = CancellationToken::new();
         let logger = tokio::spawn(log_peer_events(own, manager.connectivity().events()));
         let logger = AbortOnDrop::new(logger.abort_handle());
-        let (stopped, closing, calls) = (stop.clone(), manager.clone(), reverse.clone());
+        let (stopped, closing) = (stop.clone(), manager.clone());
+        let calls = EndOnDrop(reverse.clone());
         let serving = async move {
             let grace = server.grace;
             let served = async {
@@ -367,7 +377,7 @@ impl RunningSystem {
                 let stopped_at = Instant::now();
                 drop(logger);
                 // Reverse calls get the same grace period as the server's calls.
-                if let Some(server) = calls.end() {
+                if let Some(server) = calls.0.end() {
                     let _ = tokio::time::timeout(grace, server.ended()).await;
                 }
                 stopped_at
