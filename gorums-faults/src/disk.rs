@@ -1,9 +1,10 @@
-//! A disk in memory that fails as a disk does.
+//! A simulated disk.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::{self, Formatter};
+use std::mem;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -11,19 +12,36 @@ use fastrand::Rng;
 use tokio::sync::{Notify, oneshot};
 use tokio::task::AbortHandle;
 
-/// How long a write takes at most on the slowest disk. Most are much faster.
-const SLOWEST_WRITE: Duration = Duration::from_millis(240);
+use crate::sync::lock;
 
-/// And on the fastest one.
-const FASTEST_DISK: Duration = Duration::from_millis(15);
+/// The max commit time of a fast disk.
+const FAST: Duration = Duration::from_millis(2);
 
-/// A key, and its new value. Without one the key is removed.
-type Change = (Vec<u8>, Option<Vec<u8>>);
+/// A key and its new value, or `None` to remove the key.
+pub(crate) type Change = (Vec<u8>, Option<Vec<u8>>);
 
-/// The disk of a simulated machine, which outlives its replica. Clones are the same disk.
+/// A step in the life of a commit.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum DiskEvent {
+    Started,
+    Written,
+    Lost,
+}
+
+type DiskEvents = Vec<(DiskEvent, Arc<[Change]>)>;
+
+/// Draws the speed of a disk. Most are fast, so that most runs complete many operations.
+pub(crate) fn draw_max_commit_time(rng: &mut Rng) -> Duration {
+    match rng.u8(..10) {
+        0 => 25 * FAST,
+        1..4 => 5 * FAST,
+        _ => FAST,
+    }
+}
+
+/// The disk of a simulated machine: a key-value table that outlives the replica. Clones refer to the same disk.
 ///
-/// It keeps a table of keys and values. Writes take a random time. After a [`crash`](Self::crash), some of those that were under
-/// way are on the disk, in order, and the others are not.
+/// Commits take a random time. A [`crash`](Self::crash) keeps a random prefix of the pending commits.
 #[derive(Clone, Debug)]
 pub struct SimulatedDisk {
     state: Arc<Mutex<State>>,
@@ -32,125 +50,190 @@ pub struct SimulatedDisk {
 #[derive(Debug)]
 struct State {
     rng: Rng,
-    /// How long a write takes at most.
-    slowest: Duration,
+    max_commit_time: Duration,
+    is_stalled: bool,
     pairs: BTreeMap<Vec<u8>, Vec<u8>>,
-    process: Option<AbortHandle>,
-    queue: Option<Arc<Queue>>,
-}
-
-/// The commits of one process.
-#[derive(Debug, Default)]
-struct Queue {
-    /// `None` once the process has crashed.
-    commits: Mutex<Option<VecDeque<Commit>>>,
-    changed: Notify,
+    /// The number of crashes. A [`Disk`] from an earlier generation cannot commit.
+    generation: u64,
+    pending: VecDeque<Commit>,
+    writer: Option<(AbortHandle, Arc<Notify>)>,
+    /// `None` unless a simulation observes the disk.
+    events: Option<DiskEvents>,
 }
 
 struct Commit {
-    changes: Vec<Change>,
+    changes: Arc<[Change]>,
     written: Box<dyn FnOnce() + Send>,
 }
 
 impl SimulatedDisk {
-    /// An empty disk. `seed` decides how long writes take and which of them survive a crash.
+    /// Creates an empty disk. `seed` determines how long commits take, and which of them survive a crash.
     pub fn new(seed: u64) -> Self {
         let mut rng = Rng::with_seed(seed);
-        let slower = SLOWEST_WRITE.saturating_sub(FASTEST_DISK);
         let state = State {
-            slowest: FASTEST_DISK + slower.mul_f64(rng.f64()),
+            max_commit_time: draw_max_commit_time(&mut rng),
             rng,
+            is_stalled: false,
             pairs: BTreeMap::new(),
-            process: None,
-            queue: None,
+            generation: 0,
+            pending: VecDeque::new(),
+            writer: None,
+            events: None,
         };
         Self {
             state: Arc::new(Mutex::new(state)),
         }
     }
 
-    /// Opens the disk for a new process. One that has it open [crashes](Self::crash).
+    /// Opens the disk for a new process. If it is already open, the previous process [crashes](Self::crash).
     ///
     /// # Panics
     ///
     /// Outside a tokio runtime.
     pub fn open(&self) -> Disk {
         self.crash();
-        let queue = Arc::new(Queue {
-            commits: Mutex::new(Some(VecDeque::new())),
-            changed: Notify::new(),
-        });
-        let writing = tokio::spawn(self.clone().write_all(Arc::clone(&queue)));
         let mut state = self.state();
-        state.process = Some(writing.abort_handle());
-        state.queue = Some(Arc::clone(&queue));
-        drop(state);
+        let wake = Arc::new(Notify::new());
+        let writer = tokio::spawn(self.clone().write(state.generation, Arc::clone(&wake)));
+        state.writer = Some((writer.abort_handle(), wake));
         Disk {
             disk: self.clone(),
-            queue,
+            generation: state.generation,
         }
     }
 
-    /// Ends the process that has the disk open, if there is one: its commits that are under way fail, whether or not they
-    /// are on the disk, and so do all later ones.
+    /// Simulates a crash of the process that has the disk open. Its pending commits fail, even those that reach the disk,
+    /// and so do its later commits.
     pub fn crash(&self) {
         let mut state = self.state();
-        if let Some(process) = state.process.take() {
-            process.abort();
-        }
-        let Some(queue) = state.queue.take() else {
+        let Some((writer, _)) = state.writer.take() else {
             return;
         };
-        let lost = locked(&queue.commits).take().unwrap_or_default();
-        let written = state.rng.usize(0..=lost.len());
-        for commit in lost.into_iter().take(written) {
-            state.apply(commit.changes);
+        state.generation += 1;
+        let pending = mem::take(&mut state.pending);
+        // Losing everything is the case that reveals the most bugs.
+        let survivors = if state.rng.bool() {
+            0
+        } else {
+            state.rng.usize(..=pending.len())
+        };
+        for commit in pending.range(..survivors) {
+            state.apply(commit);
         }
+        for commit in pending.range(survivors..) {
+            state.record(DiskEvent::Lost, commit);
+        }
+        // The callbacks must be dropped without the lock.
+        drop(state);
+        writer.abort();
     }
 
-    /// Writes the commits of a process until it crashes.
-    async fn write_all(self, queue: Arc<Queue>) {
+    /// Creates a disk that records its events for [`take_events`](Self::take_events).
+    pub(crate) fn observed(seed: u64, max_commit_time: Duration) -> Self {
+        let disk = Self::new(seed);
+        disk.state().max_commit_time = max_commit_time;
+        disk.state().events = Some(Vec::new());
+        disk
+    }
+
+    pub(crate) fn take_events(&self) -> DiskEvents {
+        self.state()
+            .events
+            .as_mut()
+            .map(mem::take)
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.state().writer.is_some()
+    }
+
+    pub(crate) fn is_writing(&self) -> bool {
+        let state = self.state();
+        !state.is_stalled && !state.pending.is_empty()
+    }
+
+    pub(crate) fn has_pending(&self) -> bool {
+        !self.state().pending.is_empty()
+    }
+
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.state().is_stalled
+    }
+
+    pub(crate) fn set_stalled(&self, is_stalled: bool) {
+        let mut state = self.state();
+        state.is_stalled = is_stalled;
+        state.wake_writer();
+    }
+
+    pub(crate) fn speed_up(&self) {
+        self.state().max_commit_time = FAST;
+    }
+
+    /// Writes pending commits in batches, as a database with group commit does.
+    async fn write(self, generation: u64, wake: Arc<Notify>) {
         loop {
-            let waiting = locked(&queue.commits).as_ref().map_or(0, VecDeque::len);
-            if waiting == 0 {
-                queue.changed.notified().await;
-                continue;
+            while !self.is_writing() {
+                wake.notified().await;
             }
-            let time = self.state().write_time();
+            let batch = self.state().pending.len();
+            let time = self.state().draw_commit_time();
             tokio::time::sleep(time).await;
-            for _ in 0..waiting {
-                let commit = locked(&queue.commits)
-                    .as_mut()
-                    .and_then(VecDeque::pop_front);
-                // There is none if the process has just crashed.
-                let Some(commit) = commit else { return };
-                self.state().apply(commit.changes);
+            for _ in 0..batch {
+                let Some(commit) = self.state().write_next(generation) else {
+                    break;
+                };
                 (commit.written)();
             }
         }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        locked(&self.state)
+        lock(&self.state)
     }
 }
 
 impl State {
-    fn write_time(&mut self) -> Duration {
-        self.slowest.mul_f64(self.rng.f64().powi(3))
+    fn draw_commit_time(&mut self) -> Duration {
+        self.max_commit_time
+            .mul_f64(self.rng.f64().powi(3))
+            .max(Duration::from_nanos(1))
     }
 
-    fn apply(&mut self, changes: Vec<Change>) {
-        for (key, value) in changes {
+    fn write_next(&mut self, generation: u64) -> Option<Commit> {
+        if self.is_stalled || self.generation != generation {
+            return None;
+        }
+        let commit = self.pending.pop_front()?;
+        self.apply(&commit);
+        Some(commit)
+    }
+
+    fn apply(&mut self, commit: &Commit) {
+        for (key, value) in &*commit.changes {
             match value {
-                Some(value) => self.pairs.insert(key, value),
-                None => self.pairs.remove(&key),
+                Some(value) => self.pairs.insert(key.clone(), value.clone()),
+                None => self.pairs.remove(key),
             };
+        }
+        self.record(DiskEvent::Written, commit);
+    }
+
+    fn record(&mut self, event: DiskEvent, commit: &Commit) {
+        if let Some(events) = &mut self.events {
+            events.push((event, Arc::clone(&commit.changes)));
+        }
+    }
+
+    fn wake_writer(&self) {
+        if let Some((_, wake)) = &self.writer {
+            wake.notify_one();
         }
     }
 }
 
-/// A [`SimulatedDisk`] as one process has it open.
+/// A process's handle to its [`SimulatedDisk`].
 ///
 /// ```
 /// use gorums_faults::{Disk, DiskFailed};
@@ -164,17 +247,17 @@ impl State {
 #[derive(Clone, Debug)]
 pub struct Disk {
     disk: SimulatedDisk,
-    queue: Arc<Queue>,
+    generation: u64,
 }
 
 impl Disk {
-    /// All keys that are on the disk, with their values.
+    /// Returns all durable keys and values.
     pub fn load(&self) -> BTreeMap<Vec<u8>, Vec<u8>> {
         self.disk.state().pairs.clone()
     }
 
-    /// Begins to write new values of some keys, all of them or nothing; `None` removes a key. The returned future is ready when
-    /// they would survive a crash.
+    /// Starts an atomic write of several keys; `None` removes a key. The returned future completes when the changes are
+    /// durable.
     ///
     /// Commits reach the disk in the order of the calls, whether or not their futures are polled.
     ///
@@ -187,14 +270,14 @@ impl Disk {
     ) -> Durable {
         let (done, waiting) = oneshot::channel();
         self.commit_then(changes, move || {
-            // Nobody may wait any more.
+            // The caller may have dropped the future.
             let _ = done.send(());
         });
         Durable { waiting }
     }
 
-    /// Like [`commit`](Self::commit), for those who wait in another way: calls `written` once the changes would survive a crash,
-    /// and drops it if the process crashes before.
+    /// Like [`commit`](Self::commit), but with a callback. Calls `written` when the changes are durable, or drops it if
+    /// the commit fails.
     pub fn commit_then<K: Into<Vec<u8>>, V: Into<Vec<u8>>>(
         &self,
         changes: impl IntoIterator<Item = (K, Option<V>)>,
@@ -206,14 +289,18 @@ impl Disk {
             changes: changes.collect(),
             written: Box::new(written),
         };
-        if let Some(commits) = &mut *locked(&self.queue.commits) {
-            commits.push_back(commit);
-            self.queue.changed.notify_one();
+        let mut state = self.disk.state();
+        if state.generation == self.generation {
+            state.record(DiskEvent::Started, &commit);
+            state.pending.push_back(commit);
+            state.wake_writer();
+        } else {
+            state.record(DiskEvent::Lost, &commit);
         }
     }
 }
 
-/// Waits until changes would survive a crash. [`Disk::commit`] returns it.
+/// A future that completes when a commit is durable, returned by [`Disk::commit`].
 #[derive(Debug)]
 #[must_use = "changes may be lost until this is ready"]
 pub struct Durable {
@@ -229,19 +316,16 @@ impl Future for Durable {
     }
 }
 
-/// The process has crashed. Its changes may be on the disk or not.
+/// The error of a commit after a crash or a [disk error](crate::Simulation::disk_errors). The changes may or may not be
+/// on the disk, and all later commits of this process fail too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the process has crashed")]
+#[error("commit failed: the disk has an error or the process has crashed")]
 pub struct DiskFailed;
 
 impl fmt::Debug for Commit {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Commit").field(&self.changes).finish()
     }
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
@@ -253,13 +337,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_durable_survives_a_crash() {
+    async fn durable_commits_survive_a_crash() {
         let machine = SimulatedDisk::new(1);
         let disk = machine.open();
         let written = disk.commit([("a", Some([1])), ("b", Some([1]))]);
-        written.await.expect("it is written");
+        written.await.expect("commit");
         let changed = disk.commit([("a", Some([2])), ("b", None)]);
-        changed.await.expect("it is written");
+        changed.await.expect("commit");
         machine.crash();
         let disk = machine.open();
         assert_eq!(value(&disk, "a"), Some(2));
@@ -267,7 +351,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn of_commits_under_way_a_crash_keeps_some_in_order_and_fails_all() {
+    async fn crash_fails_pending_commits_and_keeps_a_prefix() {
         let mut kept = [false; 4];
         for seed in 0..100 {
             let machine = SimulatedDisk::new(seed);
@@ -286,7 +370,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_process_that_has_crashed_writes_nothing_any_more() {
+    async fn crashed_process_cannot_commit() {
         let machine = SimulatedDisk::new(1);
         let before = machine.open();
         let after = machine.open();

@@ -1,11 +1,12 @@
-//! Histories of the operations of clients.
+//! Histories of client operations.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use crate::sync::lock;
 
 /// Records operations of clients as they are invoked and return. Clones share one history.
 ///
-/// The time is the number of invocations and returns recorded so far, not that of a clock. So the history of a simulation
-/// depends on its seed alone.
+/// Times are logical: each invocation and each return advances the time by one.
 #[derive(Debug)]
 pub struct Recorder<O, R> {
     recording: Arc<Mutex<Recording<O, R>>>,
@@ -18,7 +19,7 @@ struct Recording<O, R> {
 }
 
 impl<O, R> Recorder<O, R> {
-    /// A recorder with an empty history.
+    /// Creates a recorder with an empty history.
     pub fn new() -> Self {
         let recording = Recording {
             now: 0,
@@ -49,7 +50,7 @@ impl<O, R> Recorder<O, R> {
         }
     }
 
-    /// What has been recorded so far. An operation that is in flight counts as lost.
+    /// Returns a copy of the history so far. Operations in flight count as lost.
     pub fn history(&self) -> History<O, R>
     where
         O: Clone,
@@ -58,15 +59,13 @@ impl<O, R> Recorder<O, R> {
         self.lock().history.clone()
     }
 
-    /// Looks at what has been recorded so far, without a copy.
-    pub(crate) fn look<T>(&self, look: impl FnOnce(&History<O, R>) -> T) -> T {
-        look(&self.lock().history)
+    /// Inspects the history without copying it.
+    pub(crate) fn with_history<T>(&self, inspect: impl FnOnce(&History<O, R>) -> T) -> T {
+        inspect(&self.lock().history)
     }
 
     fn lock(&self) -> MutexGuard<'_, Recording<O, R>> {
-        // No panic leaves a recording half changed.
-        let locked = self.recording.lock();
-        locked.unwrap_or_else(PoisonError::into_inner)
+        lock(&self.recording)
     }
 }
 
@@ -92,7 +91,7 @@ impl<O, R> Recording<O, R> {
     }
 }
 
-/// An operation in flight. To drop it is to lose it, so that clients that crash or are cancelled need to do nothing.
+/// An operation in flight. Dropping it marks the operation as lost, so a cancelled client needs no cleanup.
 #[derive(Debug)]
 #[must_use = "an operation that is dropped at once is lost"]
 pub struct Pending<O, R> {
@@ -108,9 +107,9 @@ impl<O, R> Pending<O, R> {
         recording.history.entries[self.index].returned = Some(Returned { at, outcome });
     }
 
-    /// Nobody knows whether the operation takes effect: it may at any time after its invocation, or never.
+    /// Marks the operation as lost: it may take effect at any time after its invocation, or never.
     ///
-    /// Losing an operation that certainly had no effect is correct as well, but the checker then finds less.
+    /// This is also correct for an operation that certainly had no effect, but makes the check weaker.
     pub fn lost(self) {}
 }
 
@@ -121,18 +120,36 @@ pub struct History<O, R> {
 }
 
 impl<O, R> History<O, R> {
-    /// The operations, in the order of their invocations.
+    /// Returns the operations in invocation order.
     pub fn entries(&self) -> &[Entry<O, R>] {
         &self.entries
     }
 }
 
-/// From operations in the order of their invocations.
+/// Collects operations in any order, and sorts them by invocation time.
+///
+/// # Panics
+///
+/// If an operation returns before it is invoked.
 impl<O, R> FromIterator<Entry<O, R>> for History<O, R> {
     fn from_iter<I: IntoIterator<Item = Entry<O, R>>>(entries: I) -> Self {
-        Self {
-            entries: entries.into_iter().collect(),
+        let mut entries: Vec<_> = entries.into_iter().collect();
+        for (
+            index,
+            Entry {
+                invoked, returned, ..
+            },
+        ) in entries.iter().enumerate()
+        {
+            if let Some(Returned { at, .. }) = returned {
+                assert!(
+                    at >= invoked,
+                    "operation {index} returns at {at}, before its invocation at {invoked}; take both times from one monotonic clock"
+                );
+            }
         }
+        entries.sort_by_key(|entry| entry.invoked);
+        Self { entries }
     }
 }
 
@@ -141,20 +158,20 @@ impl<O, R> FromIterator<Entry<O, R>> for History<O, R> {
 pub struct Entry<O, R> {
     /// The client that invoked it.
     pub client: u64,
-    /// What the client asked for.
+    /// The requested operation.
     pub operation: O,
-    /// When it was invoked. The invocations and returns of a history have different times.
+    /// The time of the invocation. An operation that returns at this same time counts as concurrent.
     pub invoked: u64,
-    /// When it returned, and with what. `None` if it was lost.
+    /// The time and outcome of the return, or `None` if the operation was lost.
     pub returned: Option<Returned<R>>,
 }
 
 /// The return of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Returned<R> {
-    /// When it returned.
+    /// The time of the return.
     pub at: u64,
-    /// What the client was told.
+    /// The result that the client received.
     pub outcome: R,
 }
 
@@ -165,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_the_order_of_recording() {
+    fn times_follow_the_recording_order() {
         let recorder = Recorder::new();
         let first = recorder.invoke(1, "first");
         let second = recorder.invoke(2, "second");
@@ -185,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn operations_that_are_lost_dropped_or_in_flight_have_no_return() {
+    fn lost_dropped_and_pending_operations_have_no_return() {
         let recorder = Recorder::<_, ()>::new();
         recorder.invoke(1, "lost").lost();
         drop(recorder.invoke(1, "dropped"));
@@ -201,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn clones_in_several_threads_record_one_history_with_different_times() {
+    fn concurrent_clones_record_distinct_times() {
         let recorder = Recorder::new();
         thread::scope(|scope| {
             for client in 0..4 {

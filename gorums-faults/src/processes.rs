@@ -1,4 +1,4 @@
-//! Processes that are killed and stopped as an operating system does it.
+//! Fault injection for real processes, with signals.
 
 use std::io::{self, BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -9,10 +9,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::time::{Instant, sleep};
 
-/// How long a process is stopped at most: longer than most time-outs.
-const LONGEST_STOP: Duration = Duration::from_secs(4);
+/// The max length of a pause, which exceeds most timeouts.
+const MAX_PAUSE: Duration = Duration::from_secs(4);
 
-/// A replica in a process of its own, which is killed when this is dropped.
+/// A replica in a child process. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Process {
     command: Command,
@@ -20,7 +20,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// A process that does not run yet. It has to write a line to its standard output when it serves.
+    /// Prepares a process without starting it. The program must print a line to standard output when it is ready.
     pub fn new(mut command: Command) -> Self {
         command.stdout(Stdio::piped());
         Self {
@@ -29,11 +29,12 @@ impl Process {
         }
     }
 
-    /// Starts the process, unless it runs, and waits until it serves. Returns the line that it has written.
+    /// Starts the process, waits until it is ready, and returns its first line of output. Returns an empty string if
+    /// the process is already running.
     ///
     /// # Errors
     ///
-    /// If it does not start, or ends before it serves.
+    /// If the process cannot be spawned, or exits before it is ready.
     pub fn start(&mut self) -> io::Result<String> {
         let mut line = String::new();
         if self.child.is_none() {
@@ -41,18 +42,18 @@ impl Process {
             let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
             if BufReader::new(output).read_line(&mut line)? == 0 {
                 self.kill()?;
-                let ended = format!("it ended before it served: {:?}", self.command);
+                let ended = format!("process exited before it was ready: {:?}", self.command);
                 return Err(io::Error::other(ended));
             }
         }
         Ok(line)
     }
 
-    /// Kills the process, if it runs, with SIGKILL.
+    /// Kills the process with SIGKILL, if it is running.
     ///
     /// # Errors
     ///
-    /// Those of the operating system.
+    /// If the signal cannot be sent.
     pub fn kill(&mut self) -> io::Result<()> {
         if let Some(mut child) = self.child.take() {
             child.kill()?;
@@ -61,20 +62,20 @@ impl Process {
         Ok(())
     }
 
-    /// Stops the process, which keeps its connections, with SIGSTOP.
+    /// Pauses the process with SIGSTOP. Its connections stay open.
     ///
     /// # Errors
     ///
-    /// Those of the operating system.
+    /// If the signal cannot be sent.
     pub fn pause(&self) -> io::Result<()> {
         self.signal(Signal::SIGSTOP)
     }
 
-    /// Lets the process go on, with SIGCONT.
+    /// Resumes the process with SIGCONT.
     ///
     /// # Errors
     ///
-    /// Those of the operating system.
+    /// If the signal cannot be sent.
     pub fn resume(&self) -> io::Result<()> {
         self.signal(Signal::SIGCONT)
     }
@@ -90,28 +91,28 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // A process that cannot be killed is gone.
+        // An error means that the process has already exited.
         let _ = self.kill();
     }
 }
 
-/// Kills, stops and starts processes at random for some time. In the end all run. With it, [`Clients::run`](crate::Clients::run)
-/// tests a system of processes.
+/// Kills, pauses and restarts processes at random for `duration`, and leaves them all running. Pass the future to
+/// [`Clients::run`](crate::Clients::run).
 ///
 /// # Errors
 ///
 /// If a process does not start.
 pub async fn unrest(processes: &mut [Process], duration: Duration) -> io::Result<()> {
     let mut rng = Rng::new();
-    let began = Instant::now();
-    while began.elapsed() < duration {
+    let start = Instant::now();
+    while start.elapsed() < duration {
         sleep(Duration::from_millis(rng.u64(50..1500))).await;
         let at = rng.usize(..processes.len());
         match rng.u32(0..4) {
             0 => processes[at].kill()?,
             1 => {
                 processes[at].pause()?;
-                sleep(LONGEST_STOP.mul_f64(rng.f64())).await;
+                sleep(MAX_PAUSE.mul_f64(rng.f64())).await;
                 processes[at].resume()?;
             }
             2 => {
@@ -141,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_serves_when_it_says_so_and_starts_again_after_it_was_killed() {
+    fn process_reports_readiness_and_restarts_after_kill() {
         let mut process = shell("echo serving; read forever");
         process.command.stdin(Stdio::piped());
         for _ in 0..2 {
@@ -154,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_ends_at_once_is_an_error() {
+    fn early_exit_is_an_error() {
         let error = shell("exit 1").start().expect_err("it has ended");
         assert!(error.to_string().contains("exit 1"), "{error}");
     }

@@ -1,53 +1,48 @@
-//! Runs that a seed decides.
+//! Runs a randomized test with many seeds, on all processors.
 //!
-//! The environment says which: `SEEDS=10000` how many, `SEED=7` only this one, and prints what happens in it.
+//! Two environment variables override the seeds of [`all_hold`] and [`Simulation::seeds`](crate::Simulation::seeds):
+//! `SEEDS=10000` sets their number, and `SEED=7` selects a single one.
 
-use std::env;
 use std::error::Error;
 use std::num::NonZero;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread;
+use std::{panic, thread};
 
-/// Why a run fails.
+use crate::env;
+use crate::linearizability::CheckError;
+use crate::watchdog::Watchdog;
+
+/// The error of a failed run.
 pub type Failure = Box<dyn Error + Send + Sync>;
 
-/// Makes a run with each of the seeds, or with those that the environment asks for, on all processors.
+/// Asserts that `run` succeeds with every seed.
 ///
 /// # Panics
 ///
-/// If a run fails or panics. The message has its seed.
+/// If a run fails or panics. The output includes its seed.
 pub fn all_hold(seeds: Range<u64>, run: impl Fn(u64) -> Result<(), Failure> + Sync) {
-    if let Some((seed, failure)) = find(seeds, &run) {
+    let seeds = selected(seeds);
+    if let Some((seed, failure)) = first_failure(&seeds, &run) {
         panic!("SEED={seed}: {failure}");
     }
+    match seeds.count {
+        0 => println!("no seeds were run, so nothing was checked"),
+        1 => println!("1 seed holds"),
+        count => println!("{count} seeds hold"),
+    }
 }
 
-/// Like [`all_hold`], but returns the failure, with its seed.
-pub(crate) fn find(
-    mut seeds: Range<u64>,
-    run: &(impl Fn(u64) -> Result<(), Failure> + Sync),
-) -> Option<(u64, Failure)> {
-    if let Some(seed) = number("SEED") {
-        return run(seed).err().map(|failure| (seed, failure));
-    }
-    if let Some(number) = number("SEEDS") {
-        seeds.end = seeds.start.saturating_add(number);
-    }
-    let failure = first_failure(seeds.clone(), run);
-    if failure.is_none() {
-        println!("{} seeds hold", seeds.end.saturating_sub(seeds.start));
-    }
-    failure
-}
-
-/// Makes runs until one fails, and returns its seed. It shows that the checks of the runs find a flaw.
+/// Returns the first seed with which `run` fails. Use it to show that a test detects a planted bug.
 ///
 /// # Panics
 ///
-/// If no run fails.
+/// If no run fails. A check that ends as [undecided](CheckError::Undecided) does not count as a failure.
 pub fn one_fails(seeds: Range<u64>, run: impl Fn(u64) -> Result<(), Failure> + Sync) -> u64 {
-    match first_failure(seeds.clone(), &run) {
+    match first_failure(&seeds.clone().into(), &run) {
+        Some((seed, failure)) if is_undecided(&failure) => {
+            panic!("none of the seeds {seeds:?} shows the flaw; SEED={seed} is {failure}")
+        }
         Some((seed, failure)) => {
             println!("SEED={seed}: {failure}");
             seed
@@ -56,82 +51,122 @@ pub fn one_fails(seeds: Range<u64>, run: impl Fn(u64) -> Result<(), Failure> + S
     }
 }
 
-/// Whether only one seed is run, whose events are to be printed.
+/// Returns whether `SEED` selects a single seed, in which case a run should print its events.
 pub fn is_single() -> bool {
-    number("SEED").is_some()
+    env::number("SEED").is_some()
 }
 
-/// The failure with the smallest seed of those that were found first on each processor.
-fn first_failure(
-    seeds: Range<u64>,
-    run: &(impl Fn(u64) -> Result<(), Failure> + Sync),
-) -> Option<(u64, Failure)> {
-    let next = AtomicU64::new(seeds.start);
-    let found = AtomicU64::new(u64::MAX);
-    let search = || {
-        loop {
-            let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed >= seeds.end || seed > found.load(Ordering::Relaxed) {
-                return None;
-            }
-            let panicked = ShowSeed(seed);
-            let outcome = run(seed);
-            std::mem::forget(panicked);
-            if let Err(failure) = outcome {
-                found.fetch_min(seed, Ordering::Relaxed);
-                return Some((seed, failure));
-            }
+/// Consecutive seeds. Unlike a `Range`, they can include `u64::MAX`.
+pub(crate) struct Seeds {
+    first: u64,
+    count: u64,
+}
+
+impl From<Range<u64>> for Seeds {
+    fn from(range: Range<u64>) -> Self {
+        Self {
+            first: range.start,
+            count: range.end.saturating_sub(range.start),
         }
-    };
-    let threads = thread::available_parallelism().map_or(1, NonZero::get);
-    thread::scope(|scope| {
-        let searching: Vec<_> = (0..threads).map(|_| scope.spawn(search)).collect();
-        let found = searching.into_iter().filter_map(|thread| {
-            let outcome = thread.join();
-            outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-        });
-        found.min_by_key(|(seed, _)| *seed)
-    })
-}
-
-/// Names the seed of a run that panics.
-struct ShowSeed(u64);
-
-impl Drop for ShowSeed {
-    fn drop(&mut self) {
-        eprintln!("SEED={} panicked", self.0);
     }
 }
 
-/// The number in an environment variable, if it is set.
-fn number(name: &str) -> Option<u64> {
-    let text = env::var(name).ok()?;
-    let number = text.parse();
-    Some(number.unwrap_or_else(|_| panic!("{name} has to be a number, not {text:?}")))
+/// Applies `SEED` and `SEEDS`.
+pub(crate) fn selected(seeds: Range<u64>) -> Seeds {
+    match (env::number("SEED"), env::number("SEEDS")) {
+        (Some(first), _) => Seeds { first, count: 1 },
+        (None, Some(count)) => (seeds.start..seeds.start.saturating_add(count)).into(),
+        (None, None) => seeds.into(),
+    }
+}
+
+pub(crate) fn is_undecided(failure: &Failure) -> bool {
+    matches!(failure.downcast_ref(), Some(CheckError::Undecided { .. }))
+}
+
+/// Returns the smallest seed that fails, or else the smallest that is undecided.
+pub(crate) fn first_failure(
+    seeds: &Seeds,
+    run: &(dyn Fn(u64) -> Result<(), Failure> + Sync),
+) -> Option<(u64, Failure)> {
+    let next = AtomicU64::new(0);
+    let end = AtomicU64::new(seeds.count);
+    let search = || {
+        let mut undecided = None;
+        loop {
+            let index = next.fetch_add(1, Ordering::Relaxed);
+            if index >= end.load(Ordering::Relaxed) {
+                return undecided;
+            }
+            let seed = seeds.first + index;
+            let _watchdog = Watchdog::warn_if_slow(seed);
+            match panic::catch_unwind(panic::AssertUnwindSafe(|| run(seed))) {
+                Ok(Ok(())) => {}
+                Ok(Err(failure)) if is_undecided(&failure) => {
+                    undecided = undecided.or(Some((seed, failure)))
+                }
+                Ok(Err(failure)) => {
+                    end.fetch_min(index, Ordering::Relaxed);
+                    return Some((seed, failure));
+                }
+                Err(payload) => {
+                    end.store(0, Ordering::Relaxed);
+                    eprintln!("SEED={seed} panicked");
+                    panic::resume_unwind(payload);
+                }
+            }
+        }
+    };
+    if seeds.count == 1 {
+        return search();
+    }
+    let threads = thread::available_parallelism().map_or(1, NonZero::get);
+    thread::scope(|scope| {
+        let threads: Vec<_> = (0..threads).map(|_| scope.spawn(search)).collect();
+        let failures = threads.into_iter().filter_map(|thread| {
+            thread
+                .join()
+                .unwrap_or_else(|payload| panic::resume_unwind(payload))
+        });
+        failures.min_by_key(|(seed, failure)| (is_undecided(failure), *seed))
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn fails_from(seed: u64) -> impl Fn(u64) -> Result<(), Failure> {
-        move |at| match at >= seed {
-            true => Err(format!("{at} is too large").into()),
-            false => Ok(()),
+    /// Returns a run that is undecided with seed 2, and fails from seed `first` on.
+    fn fails_from(first: u64) -> impl Fn(u64) -> Result<(), Failure> {
+        move |seed| match seed {
+            _ if seed >= first => Err("too large".into()),
+            2 => Err(Box::new(CheckError::Undecided {
+                key: String::new(),
+                operations: 0,
+                concurrent: 0,
+                lost: 0,
+                steps: 0,
+            })),
+            _ => Ok(()),
         }
     }
 
     #[test]
-    fn the_smallest_seed_that_fails_is_found() {
+    fn one_fails_returns_the_smallest_failing_seed() {
         for first in [0, 1, 7] {
-            let found = first_failure(0..100, &fails_from(first));
-            assert_eq!(found.expect("it fails").0, first);
+            assert_eq!(one_fails(0..100, fails_from(first)), first);
         }
     }
 
     #[test]
-    #[should_panic(expected = "none of the seeds 0..10 shows the flaw")]
-    fn a_flaw_that_no_seed_shows_is_reported() {
+    #[should_panic(expected = "none of the seeds 3..10 shows the flaw")]
+    fn one_fails_panics_if_all_seeds_hold() {
+        one_fails(3..10, fails_from(10));
+    }
+
+    #[test]
+    #[should_panic(expected = "SEED=2 is undecided")]
+    fn one_fails_does_not_count_an_undecided_seed() {
         one_fails(0..10, fails_from(10));
     }
 }

@@ -1,126 +1,168 @@
-//! Histories as text: a line for each client, on which its operations are bars.
+//! Draws operations as text: a row of bars for each client, and a list with times.
 
 use std::fmt::{self, Formatter};
+use std::time::Duration;
 
 use crate::history::Entry;
 
-/// A picture of some operations. `Display` draws it.
-#[derive(Debug, Default)]
-pub(crate) struct Timeline {
-    rows: Vec<Row>,
-    /// What was drawn last: a column, after which the next event is drawn.
-    column: usize,
-    note: &'static str,
+/// An operation to draw.
+#[derive(Debug)]
+pub(crate) struct Bar {
+    client: u64,
+    invoked: u64,
+    returned: Option<u64>,
+    label: String,
+    note: Option<&'static str>,
+    is_offending: bool,
 }
 
+impl Bar {
+    pub(crate) fn new<O, R>(entry: &Entry<O, R>, show: impl Fn(&O, Option<&R>) -> String) -> Self {
+        let returned = entry.returned.as_ref();
+        Self {
+            client: entry.client,
+            invoked: entry.invoked,
+            returned: returned.map(|returned| returned.at),
+            label: show(&entry.operation, returned.map(|returned| &returned.outcome)),
+            note: None,
+            is_offending: false,
+        }
+    }
+
+    /// Marks the operation as part of the explanation.
+    pub(crate) fn annotate(&mut self, note: &'static str) {
+        self.note = Some(note);
+    }
+
+    /// Marks the operation as the one that revealed the failure.
+    pub(crate) fn blame(&mut self, note: &'static str) {
+        self.annotate(note);
+        self.is_offending = true;
+    }
+}
+
+/// A text picture of some operations.
 #[derive(Debug)]
-struct Row {
-    client: u64,
+pub(crate) struct Timeline {
     text: String,
-    /// The operation that is under way, and where it began.
-    under_way: Option<(usize, usize)>,
-    /// Where the marked operation is.
-    marked: Option<(usize, usize)>,
+    highlighted: Vec<u64>,
 }
 
 impl Timeline {
-    /// Draws operations, each with a label. The one with the index `marked` gets a note.
-    pub(crate) fn new<O, R>(
-        entries: &[(&Entry<O, R>, String)],
-        marked: Option<usize>,
-        note: &'static str,
-    ) -> Self {
-        let invocations = entries.iter().enumerate();
-        let invocations = invocations.map(|(index, (entry, _))| (entry.invoked, index, false));
-        let returns = entries.iter().enumerate();
-        let returns = returns
-            .filter_map(|(index, (entry, _))| Some((entry.returned.as_ref()?.at, index, true)));
-        let mut events: Vec<_> = invocations.chain(returns).collect();
-        events.sort_unstable();
-        let mut timeline = Self {
-            note,
-            ..Self::default()
-        };
-        for (_, index, returns) in events {
-            let (entry, label) = &entries[index];
-            match returns {
-                true => timeline.end(index, marked == Some(index)),
-                false => timeline.begin(index, entry.client, label, entry.returned.is_none()),
-            }
+    /// Draws `bars`. `times` maps logical times to clock times; if it is empty, logical times are shown.
+    pub(crate) fn new(mut bars: Vec<Bar>, times: &[Duration]) -> Self {
+        bars.sort_by_key(|bar| bar.invoked);
+        let text = format!("{}\n\n{}", picture(&bars), list(&bars, times));
+        bars.retain(|bar| bar.note.is_some());
+        bars.sort_by_key(|bar| bar.is_offending);
+        Self {
+            text,
+            highlighted: bars.iter().map(|bar| bar.invoked).collect(),
         }
-        timeline.rows.sort_by_key(|row| row.client);
-        timeline
     }
 
-    fn begin(&mut self, index: usize, client: u64, label: &str, is_lost: bool) {
-        let free = |row: &Row| row.client == client && row.under_way.is_none();
-        let at = self.rows.iter().position(free).unwrap_or_else(|| {
-            self.rows.push(Row {
-                client,
-                text: String::new(),
-                under_way: None,
-                marked: None,
-            });
-            self.rows.len() - 1
-        });
-        let row = &mut self.rows[at];
-        let gap = if row.text.is_empty() { 0 } else { 1 };
-        let start = (self.column + 1).max(row.width() + gap);
-        row.fill(' ', start);
-        row.text.push('|');
-        row.text.push_str(label);
-        match is_lost {
-            true => row.text.push_str(" ..."),
-            false => row.under_way = Some((index, start)),
-        }
-        self.column = start;
-    }
-
-    fn end(&mut self, index: usize, is_marked: bool) {
-        let under_way = |row: &&mut Row| row.under_way.is_some_and(|(at, _)| at == index);
-        let Some(row) = self.rows.iter_mut().find(under_way) else {
-            return;
-        };
-        let end = (self.column + 1).max(row.width());
-        row.fill('-', end);
-        row.text.push('|');
-        let began = row.under_way.take().map(|(_, start)| start);
-        row.marked = row
-            .marked
-            .or(began.filter(|_| is_marked).map(|it| (it, end)));
-        self.column = end;
-    }
-}
-
-impl Row {
-    fn width(&self) -> usize {
-        self.text.chars().count()
-    }
-
-    fn fill(&mut self, with: char, until: usize) {
-        let missing = until.saturating_sub(self.width());
-        self.text.extend(std::iter::repeat_n(with, missing));
+    /// Returns the logical invocation times of the marked operations. The offending operation is last.
+    pub(crate) fn highlighted(&self) -> &[u64] {
+        &self.highlighted
     }
 }
 
 impl fmt::Display for Timeline {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let widest = self.rows.iter().map(|row| row.client.to_string().len());
-        let widest = widest.max().unwrap_or(0);
-        let shift = self.rows.iter().map(|row| row.text.find('|').unwrap_or(0));
-        let shift = shift.min().unwrap_or(0);
-        let mut lines = Vec::new();
-        for row in &self.rows {
-            lines.push(format!(
-                "client {:>widest$}  {}",
-                row.client,
-                &row.text[shift..]
-            ));
-            if let Some((start, end)) = row.marked {
-                let (before, marks) = (widest + 9 + start - shift, end - start + 1);
-                lines.push(format!("{:before$}{:^<marks$} {}", "", "", self.note));
+        f.write_str(&self.text)
+    }
+}
+
+#[derive(Default)]
+struct Row {
+    client: u64,
+    text: String,
+    /// The index and the first column of the bar that is being drawn.
+    open: Option<(usize, usize)>,
+    underline: Option<String>,
+}
+
+impl Row {
+    /// Draws the edge of a bar at `column` or as soon after it as possible, and returns its column.
+    fn edge(&mut self, column: usize, fill: char) -> usize {
+        let width = self.text.chars().count();
+        self.text
+            .extend(std::iter::repeat_n(fill, column.saturating_sub(width)));
+        self.text.push('|');
+        column.max(width)
+    }
+}
+
+fn picture(bars: &[Bar]) -> String {
+    let mut edges = Vec::new();
+    for (index, bar) in bars.iter().enumerate() {
+        edges.push((bar.invoked, false, index));
+        edges.extend(bar.returned.map(|at| (at, true, index)));
+    }
+    edges.sort_unstable();
+    let mut rows: Vec<Row> = Vec::new();
+    let mut column = 0;
+    for (_, is_return, index) in edges {
+        let bar = &bars[index];
+        let fits = |row: &Row| {
+            row.client == bar.client && row.open.map(|(open, _)| open) == is_return.then_some(index)
+        };
+        let position = rows.iter().position(fits).unwrap_or_else(|| {
+            rows.push(Row {
+                client: bar.client,
+                ..Row::default()
+            });
+            rows.len() - 1
+        });
+        let row = &mut rows[position];
+        if let Some((_, start)) = row.open.take() {
+            column = row.edge(column, '-');
+            row.text.push(' ');
+            if bar.is_offending {
+                row.underline = Some(" ".repeat(start) + &"^".repeat(column - start + 1));
+            }
+        } else {
+            column = row.edge(column, ' ');
+            row.text.push_str(&bar.label);
+            match bar.returned {
+                Some(_) => row.open = Some((index, column)),
+                None => row.text.push_str(" ... "),
             }
         }
-        f.write_str(&lines.join("\n"))
+        column += 1;
     }
+    rows.sort_by_key(|row| row.client);
+    let digits = rows.last().map_or(0, |row| row.client.to_string().len());
+    let mut lines = Vec::new();
+    for row in rows {
+        let name = format!("client {:>digits$}  ", row.client);
+        lines.push(format!("{name}{}", row.text.trim_end()));
+        lines.extend(
+            row.underline
+                .map(|underline| " ".repeat(name.len()) + &underline),
+        );
+    }
+    lines.join("\n")
+}
+
+fn list(bars: &[Bar], times: &[Duration]) -> String {
+    let time = |logical: u64| match times.get(logical as usize) {
+        Some(time) => format!("{} ms", time.as_millis()),
+        None => logical.to_string(),
+    };
+    let mut lines = vec!["  invoked  returned".to_owned()];
+    for bar in bars {
+        let returned = bar.returned.map_or("lost".to_owned(), time);
+        let note = bar
+            .note
+            .map(|note| format!("  <- {note}"))
+            .unwrap_or_default();
+        lines.push(format!(
+            "{:>9} {returned:>9}  client {}: {}{note}",
+            time(bar.invoked),
+            bar.client,
+            bar.label
+        ));
+    }
+    lines.join("\n")
 }

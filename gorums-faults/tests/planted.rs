@@ -1,6 +1,7 @@
-//! Histories that are linearizable for a reason that is easy to see, and planted violations.
+//! Hand-written histories, with and without violations.
 
-use gorums_faults::history::{Pending, Recorder};
+use gorums_faults::Model;
+use gorums_faults::history::{Entry, History, Pending, Recorder, Returned};
 use gorums_faults::linearizability::{CheckError, Violation, check, check_within};
 use gorums_faults::models::registers::{Operation, Outcome, Registers};
 
@@ -33,16 +34,16 @@ impl Clients {
     }
 
     #[track_caller]
-    fn are_linearizable(&self) {
+    fn assert_linearizable(&self) {
         let checked = check(&self.0.history(), &Registers::new(INITIAL));
         if let Err(error) = checked {
             panic!("{error}");
         }
     }
 
-    /// Checks that the history is not linearizable, and is up to the return of `operation`.
+    /// Asserts that the history stops being linearizable at the return of `operation`.
     #[track_caller]
-    fn violate_at(&self, operation: usize) -> Violation {
+    fn assert_violation_at(&self, operation: usize) -> Violation {
         match check(&self.0.history(), &Registers::new(INITIAL)) {
             Err(CheckError::Violation(violation)) => {
                 assert_eq!(violation.operation(), operation, "{violation}");
@@ -81,7 +82,7 @@ impl Swap {
 
 #[test]
 fn an_empty_history_is_linearizable() {
-    Clients::new().are_linearizable();
+    Clients::new().assert_linearizable();
 }
 
 #[test]
@@ -93,7 +94,7 @@ fn a_sequential_history_is_linearizable_if_each_read_returns_the_last_write() {
     clients.swap(2, 1, 2).returns(true);
     clients.swap(1, 1, 3).returns(false);
     clients.read(1).returns(2);
-    clients.are_linearizable();
+    clients.assert_linearizable();
 }
 
 #[test]
@@ -104,7 +105,7 @@ fn a_read_may_return_the_value_before_or_after_a_concurrent_write() {
     clients.read(3).returns(1);
     clients.read(2).returns(1);
     write.returns();
-    clients.are_linearizable();
+    clients.assert_linearizable();
 }
 
 #[test]
@@ -114,7 +115,7 @@ fn concurrent_writes_may_take_effect_in_the_order_opposite_to_their_returns() {
     first.returns();
     second.returns();
     clients.read(3).returns(1);
-    clients.are_linearizable();
+    clients.assert_linearizable();
 }
 
 #[test]
@@ -125,7 +126,7 @@ fn reads_may_return_the_values_of_concurrent_writes_in_either_order() {
         clients.read(3).returns(earlier);
         clients.read(3).returns(later);
         writes.into_iter().for_each(Write::returns);
-        clients.are_linearizable();
+        clients.assert_linearizable();
     }
 }
 
@@ -137,7 +138,7 @@ fn a_stale_read_after_a_newer_one_is_found() {
     clients.read(2).returns(2);
     clients.read(3).returns(1);
     write.returns();
-    let violation = clients.violate_at(3);
+    let violation = clients.assert_violation_at(3);
     assert_eq!(violation.concurrent(), [1]);
     assert_eq!(violation.linearization(), [0, 1, 2]);
 }
@@ -148,7 +149,7 @@ fn a_lost_update_is_found() {
     clients.write(1, 1).returns();
     clients.write(1, 2).returns();
     clients.read(2).returns(1);
-    clients.violate_at(2);
+    clients.assert_violation_at(2);
 }
 
 #[test]
@@ -157,7 +158,7 @@ fn a_read_of_a_value_that_was_never_written_is_found() {
     let write = clients.write(1, 1);
     clients.read(2).returns(7);
     write.returns();
-    clients.violate_at(1);
+    clients.assert_violation_at(1);
 }
 
 #[test]
@@ -165,7 +166,7 @@ fn a_read_of_a_value_whose_write_began_later_is_found() {
     let clients = Clients::new();
     clients.read(2).returns(1);
     clients.write(1, 1).returns();
-    clients.violate_at(0);
+    clients.assert_violation_at(0);
 }
 
 #[test]
@@ -179,7 +180,7 @@ fn two_readers_that_see_writes_in_opposite_orders_are_found() {
     first.returns(2);
     second.returns(1);
     writes.into_iter().for_each(Write::returns);
-    clients.violate_at(5);
+    clients.assert_violation_at(5);
 }
 
 #[test]
@@ -189,7 +190,7 @@ fn a_read_that_returns_the_old_value_after_another_client_read_the_new_one_is_fo
     clients.read(2).returns(1);
     clients.read(3).returns(INITIAL);
     write.times_out();
-    clients.violate_at(2);
+    clients.assert_violation_at(2);
 }
 
 #[test]
@@ -198,18 +199,18 @@ fn a_compare_and_swap_that_succeeds_twice_is_found() {
     let (first, second) = (clients.swap(1, 0, 1), clients.swap(2, 0, 2));
     first.returns(true);
     second.returns(true);
-    let violation = clients.violate_at(1);
+    let violation = clients.assert_violation_at(1);
     assert_eq!(violation.concurrent(), [0]);
 }
 
 #[test]
-fn of_concurrent_compare_and_swaps_one_may_succeed() {
+fn one_of_two_concurrent_swaps_may_succeed() {
     let clients = Clients::new();
     let (first, second) = (clients.swap(1, 0, 1), clients.swap(2, 0, 2));
     first.returns(false);
     second.returns(true);
     clients.read(3).returns(2);
-    clients.are_linearizable();
+    clients.assert_linearizable();
 }
 
 #[test]
@@ -222,12 +223,12 @@ fn the_smallest_prefix_ends_with_the_return_that_contradicts_an_earlier_read() {
     // Until here, the swap may have succeeded.
     swap.returns(false);
     clients.read(2).returns(5);
-    let violation = clients.violate_at(0);
+    let violation = clients.assert_violation_at(0);
     assert!(violation.concurrent().iter().copied().eq(1..=10));
 }
 
 #[test]
-fn what_follows_a_violation_does_not_move_it() {
+fn later_operations_do_not_move_a_violation() {
     let clients = Clients::new();
     clients.write(1, 1).returns();
     clients.read(1).returns(2);
@@ -236,7 +237,7 @@ fn what_follows_a_violation_does_not_move_it() {
         clients.read(2).returns(2);
     }
     late.returns();
-    clients.violate_at(1);
+    clients.assert_violation_at(1);
 }
 
 #[test]
@@ -246,7 +247,7 @@ fn a_lost_write_may_have_no_effect() {
     clients.read(2).returns(INITIAL);
     clients.write(2, 2).returns();
     clients.read(2).returns(2);
-    clients.are_linearizable();
+    clients.assert_linearizable();
 }
 
 #[test]
@@ -257,7 +258,7 @@ fn a_lost_write_may_take_effect_late() {
     clients.write(1, 2).returns();
     clients.read(2).returns(2);
     clients.read(2).returns(1);
-    clients.are_linearizable();
+    clients.assert_linearizable();
 }
 
 #[test]
@@ -272,7 +273,7 @@ fn a_lost_write_that_could_explain_an_earlier_read_is_kept_for_a_later_one() {
     clients.write(2, 3).returns();
     // By the lost write.
     clients.read(2).returns(1);
-    clients.are_linearizable();
+    clients.assert_linearizable();
 }
 
 #[test]
@@ -280,7 +281,7 @@ fn a_lost_write_that_takes_effect_before_its_invocation_is_found() {
     let clients = Clients::new();
     clients.read(2).returns(1);
     clients.write(1, 1).times_out();
-    clients.violate_at(0);
+    clients.assert_violation_at(0);
 }
 
 #[test]
@@ -290,7 +291,7 @@ fn a_lost_write_that_takes_effect_twice_is_found() {
     clients.read(2).returns(1);
     clients.write(2, 2).returns();
     clients.read(2).returns(1);
-    clients.violate_at(3);
+    clients.assert_violation_at(3);
 }
 
 #[test]
@@ -300,7 +301,7 @@ fn lost_operations_may_depend_on_each_other() {
     drop(clients.swap(1, 1, 2));
     drop(clients.swap(1, 0, 1));
     clients.read(2).returns(3);
-    clients.are_linearizable();
+    clients.assert_linearizable();
 }
 
 #[test]
@@ -312,13 +313,13 @@ fn many_lost_writes_are_decided() {
     for value in (1..=60).rev().step_by(2) {
         clients.read(2).returns(value);
     }
-    clients.are_linearizable();
+    clients.assert_linearizable();
     clients.read(2).returns(60);
-    clients.violate_at(90);
+    clients.assert_violation_at(90);
 }
 
 #[test]
-fn each_key_is_a_register_of_its_own() {
+fn keys_are_independent() {
     let recorder = Recorder::new();
     let write = |key, value| {
         let write = recorder.invoke(1, Operation::Write(key, value));
@@ -350,7 +351,7 @@ fn too_concurrent(clients: &Clients) {
 }
 
 #[test]
-fn a_history_that_is_too_concurrent_is_undecided_after_the_steps() {
+fn too_much_concurrency_is_undecided_at_the_step_limit() {
     let clients = Clients::new();
     too_concurrent(&clients);
     let checked = check_within(&clients.0.history(), &Registers::new(INITIAL), 10_000);
@@ -384,17 +385,86 @@ fn a_violation_is_drawn_with_a_line_for_each_client() {
     clients.read(2).returns(10);
     clients.read(3).returns(9);
     write.returns();
-    let violation = clients.violate_at(12);
-    // As a test prints it that expects none.
+    let violation = clients.assert_violation_at(12);
+    // `unwrap` prints the `Debug` form.
     assert_eq!(
         format!("{:?}\n", CheckError::Violation(Box::new(violation))),
         r#"not linearizable: key "x"
-client 1  |write 6| |write 7| |write 8| |write 9| |write 10---------|
-client 2                                           |read 10|
-client 3                                                    |read 9|
-                                                            ^^^^^^^^ no order explains this
-Lost before, and no explanation either: 1 more.
-The longest order that explains the others leaves 10.
+client 1  |write 8| |write 9| |write 10---------|
+client 2                       |read 10|
+client 3                                |read 9|
+                                        ^^^^^^^^
+
+  invoked  returned
+       14        15  client 1: write 8
+       16        17  client 1: write 9  <- produced the observed state
+       19        24  client 1: write 10  <- replaced the observed state
+       20        21  client 2: read 10
+       22        23  client 3: read 9  <- no valid order explains this outcome
+Other lost operations, which do not explain it either: 1.
+The longest valid order ends in the state 10.
 "#
     );
+}
+
+fn entry(operation: Op, invoked: u64, at: u64, outcome: Outcome<u32>) -> Entry<Op, Outcome<u32>> {
+    Entry {
+        client: 1,
+        operation,
+        invoked,
+        returned: Some(Returned { at, outcome }),
+    }
+}
+
+#[test]
+fn collected_entries_are_sorted_and_equal_times_are_concurrent() {
+    let history = History::from_iter([
+        entry(Operation::Read("x"), 9, 9, Outcome::Read(1)),
+        entry(Operation::Read("x"), 5, 6, Outcome::Read(INITIAL)),
+        entry(Operation::Write("x", 1), 0, 5, Outcome::Written),
+    ]);
+    assert!(history.entries().is_sorted_by_key(|entry| entry.invoked));
+    check(&history, &Registers::new(INITIAL)).unwrap();
+}
+
+#[test]
+#[should_panic(expected = "operation 0 returns at 4, before its invocation at 5")]
+fn a_return_before_its_invocation_is_rejected() {
+    let _ = History::from_iter([entry(Operation::Read("x"), 5, 4, Outcome::Read(0))]);
+}
+
+/// A counter that also counts how often the checker applies an operation.
+#[derive(Default)]
+struct Counter(std::cell::Cell<u64>);
+
+impl Model for Counter {
+    type Key = ();
+    type State = u64;
+    type Operation = u64;
+    type Outcome = u64;
+
+    fn key(&self, _: &u64) {}
+
+    fn initial(&self, _: &()) -> u64 {
+        0
+    }
+
+    fn apply(&self, sum: &u64, added: &u64) -> (u64, u64) {
+        self.0.set(self.0.get() + 1);
+        (sum + added, sum + added)
+    }
+}
+
+#[test]
+fn comparing_sets_of_lost_operations_counts_towards_the_step_limit() {
+    const STEPS: u64 = gorums_faults::linearizability::MAX_STEPS;
+    let recorder = Recorder::new();
+    for _ in 0..20 {
+        recorder.invoke(1, 1).lost();
+    }
+    recorder.invoke(2, 0).returned(21);
+    let counter = Counter::default();
+    let result = check_within(&recorder.history(), &counter, STEPS);
+    assert!(matches!(result, Err(CheckError::Undecided { .. })));
+    assert!(counter.0.get() < STEPS / 4, "{}", counter.0.get());
 }

@@ -1,4 +1,4 @@
-//! Random histories of a register that is linearizable by construction, and what becomes of them if an outcome is changed.
+//! Random register histories that are linearizable by construction, and mutations of them.
 
 use std::collections::HashMap;
 
@@ -11,17 +11,17 @@ use gorums_faults::models::registers::{Operation, Outcome, Registers};
 type Op = Operation<u32, u32>;
 type RegisterHistory = History<Op, Outcome<u32>>;
 
-/// What a history is made with.
+/// The parameters of a random history.
 struct Run {
     operations: usize,
     clients: u64,
     keys: u32,
     values: u32,
-    /// The part of the operations that is lost.
+    /// The fraction of operations that are lost.
     lost: f64,
 }
 
-/// What a client does.
+/// The state of a client.
 enum Client {
     Idle,
     Invoked(Op, Pending<Op, Outcome<u32>>),
@@ -29,8 +29,8 @@ enum Client {
 }
 
 impl Run {
-    /// A history whose operations take effect at a random time between their invocations and returns. Those that are lost do so
-    /// later, or never.
+    /// Generates a history in which each operation takes effect at a random time before it returns. Lost operations
+    /// take effect later, or never.
     fn history(&self, rng: &mut Rng) -> RegisterHistory {
         let recorder = Recorder::new();
         let mut registers = HashMap::new();
@@ -81,7 +81,7 @@ impl Run {
     }
 }
 
-/// A register of its own, so that the specification is tested as well.
+/// An independent implementation of registers, so that the model is tested too.
 fn apply(registers: &mut HashMap<u32, u32>, operation: &Op) -> Outcome<u32> {
     match *operation {
         Operation::Read(key) => Outcome::Read(*registers.entry(key).or_default()),
@@ -100,7 +100,7 @@ fn apply(registers: &mut HashMap<u32, u32>, operation: &Op) -> Outcome<u32> {
     }
 }
 
-/// The history with another outcome of one read or compare-and-swap that returned, if it has one.
+/// Changes the outcome of one returned read or compare-and-swap, if there is one.
 fn changed(history: &RegisterHistory, values: u32, rng: &mut Rng) -> Option<RegisterHistory> {
     let entries = history.entries();
     let candidates = (0..entries.len()).filter(|index| {
@@ -111,7 +111,7 @@ fn changed(history: &RegisterHistory, values: u32, rng: &mut Rng) -> Option<Regi
     let change = |outcome: &mut Outcome<u32>| match outcome {
         Outcome::Read(value) => *value = (*value + rng.u32(1..values)) % values,
         Outcome::Swapped(swapped) => *swapped = !*swapped,
-        Outcome::Written => unreachable!("it is no candidate"),
+        Outcome::Written => unreachable!("writes are not candidates"),
     };
     Some(replay(entries, index, change))
 }
@@ -149,7 +149,7 @@ fn replay(
     recorder.history()
 }
 
-/// Whether some order of the entries explains them. Tries all.
+/// Checks linearizability by brute force.
 fn is_linearizable(entries: &[Entry<Op, Outcome<u32>>], order: &mut Vec<usize>) -> bool {
     let mut missing = (0..entries.len()).filter(|index| !order.contains(index));
     if missing.all(|index| entries[index].returned.is_none()) && explains(entries, order) {
@@ -179,7 +179,7 @@ fn explains(entries: &[Entry<Op, Outcome<u32>>], order: &[usize]) -> bool {
     })
 }
 
-/// Runs `test` with random seeds, or with that of the environment variable `SEED`, and prints the seed of one that fails.
+/// Runs `test` with `count` seeds, or only with `SEED`, and prints the seed if it fails.
 fn seeds(count: u32, mut test: impl FnMut(&mut Rng)) {
     struct Print(u64);
     impl Drop for Print {
@@ -191,8 +191,8 @@ fn seeds(count: u32, mut test: impl FnMut(&mut Rng)) {
     }
     let given = std::env::var("SEED").ok();
     let given: Option<u64> = given.map(|seed| seed.parse().expect("a number"));
-    for _ in 0..given.map_or(count, |_| 1) {
-        let seed = Print(given.unwrap_or_else(|| fastrand::u64(..)));
+    for index in 0..given.map_or(count, |_| 1) {
+        let seed = Print(given.unwrap_or(index.into()));
         test(&mut Rng::with_seed(seed.0));
     }
 }
@@ -208,7 +208,7 @@ fn passes(history: &RegisterHistory) -> bool {
 }
 
 #[test]
-fn small_histories_are_judged_as_by_trying_all_orders() {
+fn checker_agrees_with_brute_force() {
     seeds(3_000, |rng| {
         let run = Run {
             operations: rng.usize(1..=6),
@@ -227,7 +227,7 @@ fn small_histories_are_judged_as_by_trying_all_orders() {
 }
 
 #[test]
-fn histories_whose_lost_operations_are_settled_are_judged_as_before() {
+fn settling_preserves_the_verdict() {
     let registers = Registers::new(0);
     let mut fewer = 0;
     seeds(5_000, |rng| {

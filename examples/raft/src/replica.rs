@@ -1,6 +1,6 @@
 //! A server on the network: its clock, its disk, and the calls to and from the others.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
@@ -52,7 +52,7 @@ pub(crate) struct State {
     /// Ready when all that was written is durable.
     durable: future::Shared<Durable>,
     /// Clients that wait for their answers.
-    pub(crate) waiting: HashMap<Ticket, oneshot::Sender<Outcome>>,
+    pub(crate) waiting: BTreeMap<Ticket, oneshot::Sender<Outcome>>,
     pub(crate) next_ticket: Ticket,
     follower: MemberFollower,
 }
@@ -139,7 +139,7 @@ impl Replica {
         let state = State {
             raft: raft.with_flaw(flaw),
             durable: disk.ready().shared(),
-            waiting: HashMap::new(),
+            waiting: BTreeMap::new(),
             next_ticket: 0,
             follower: MemberFollower::new(system.clone()),
         };

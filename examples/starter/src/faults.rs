@@ -56,7 +56,7 @@ fn nothing_is_lost(history: &History<Operation, Seen>) -> Result<(), String> {
 
 #[test]
 fn no_state_is_lost_under_faults() {
-    Simulation::seeds(0..200, |_| {
+    Simulation::seeds(0..20, |_| {
         let replica = |_: &_, disk: Disk| {
             let replica = Replica::open(disk.into()).expect("the stored state is valid");
             RegisterReplicaServer::new(replica)

@@ -1,35 +1,31 @@
-//! A checker of linearizability.
+//! A linearizability checker.
 //!
-//! A history is linearizable if each operation can be given a point between its invocation and its return, such that the
-//! operations, applied one after another in the order of their points, have the outcomes that the clients saw (Herlihy,
-//! Wing: Linearizability, 1990). An operation that was lost may have its point at any time after its invocation, or none.
+//! A history is linearizable if each operation appears to take effect atomically at some point between its invocation and
+//! its return (Herlihy and Wing, "Linearizability", 1990). A lost operation may take effect at any time after its
+//! invocation, or never.
 //!
-//! The algorithm is the search of Wing and Gong ("Testing and verifying concurrent objects", 1993). It tries as the next
-//! operation each one that was invoked before the first return of an operation that is not linearized yet. It remembers the
-//! pairs of a set of linearized operations and a state that it has reached, as Lowe does ("Testing for linearizability",
-//! 2017). It checks each key alone, as Horn and Kroening do ("Faster linearizability checking via P-compositionality",
-//! 2015). It deviates from them:
+//! The algorithm is the search of Wing and Gong ("Testing and verifying concurrent objects", 1993), with Lowe's memoization
+//! ("Testing for linearizability", 2017). It checks each key separately (Horn and Kroening, "Faster linearizability checking
+//! via P-compositionality", 2015). It adds the following:
 //!
-//! * It remembers a set of linearized operations as the first return that is missing and the operations that return after
-//!   it. So the size depends on how concurrent the history is, not on how long it is.
-//! * It tries lost operations last. If two sets with the same state differ only in lost operations, and one contains the
-//!   other, it tries only the smaller one: whatever can follow the larger one can follow the smaller one too.
-//! * It linearizes an operation that [`changes_nothing`](Model::changes_nothing) as soon as its outcome fits, and
-//!   tries nothing else there.
-//! * It first tries operations that leave the state as it is, then the one that returns first, then those after which the
-//!   outcome of that one fits.
-//! * It gives up after a number of steps, because the problem is NP-complete.
+//! * A set of linearized operations is stored as the first missing return and the members after it. Its size depends on the
+//!   concurrency of the history, not on its length.
+//! * Lost operations are tried last. A position is skipped if it was already reached with a subset of the lost operations.
+//! * An operation that [changes nothing](Model::changes_nothing) is linearized as soon as its outcome fits, without
+//!   backtracking.
+//! * Operations that leave the state unchanged are tried first, then the next operation to return, then operations that make
+//!   its outcome fit.
+//! * The number of steps is limited, because the problem is NP-complete.
 //!
-//! Two libraries come close. stateright's `LinearizabilityTester` (0.31) neither remembers what it has reached nor
-//! partitions; it copies the rest of the history at each step, and its recursion is as deep as the history is long.
-//! `todc-utils` (0.1.1) remembers, but it panics at an operation without a return, and scans the history for each return.
-//! Neither can be bounded, or reports where the search got stuck.
+//! The checkers in stateright 0.31 and `todc-utils` 0.1.1 cannot be bounded, and do not report where the search failed. The
+//! former has no memoization or partitioning, and the latter does not support lost operations.
 
 mod search;
 mod violation;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use crate::history::History;
 use crate::models::{EntryOf, Model};
@@ -37,17 +33,19 @@ use crate::models::{EntryOf, Model};
 pub use violation::Violation;
 
 use search::{Search, Verdict};
+use violation::Presentation;
 
-/// The steps that [`check`] may take for each key. A step looks at one operation that could be the next one.
+/// The step limit of [`check`] for each key. A step is a bounded amount of work, such as trying one operation, so the
+/// limit bounds both time and memory. Locating a violation can take as many steps again.
 pub const MAX_STEPS: u64 = 5_000_000;
 
-/// Why [`check`] did not find the history linearizable.
+/// The error of [`check`].
 #[derive(thiserror::Error)]
 pub enum CheckError {
     /// The history is not linearizable.
     #[error("not linearizable: {0}")]
     Violation(Box<Violation>),
-    /// The history may be linearizable or not.
+    /// The step limit was reached before the check could decide.
     #[error(
         "undecided: key {key} has {operations} operations, of which up to {concurrent} were concurrent and {lost} were lost; \
          {steps} steps do not decide whether they are linearizable. Use more keys, fewer clients or shorter runs"
@@ -55,18 +53,18 @@ pub enum CheckError {
     Undecided {
         /// The key whose operations are undecided.
         key: String,
-        /// How many they are.
+        /// The number of operations on the key.
         operations: usize,
-        /// How many of those that returned were under way at the same time at most.
+        /// The max number of returned operations that were in flight at once.
         concurrent: usize,
-        /// How many were lost: each may have taken effect at any time.
+        /// The number of lost operations.
         lost: usize,
-        /// How many steps were allowed.
+        /// The step limit.
         steps: u64,
     },
 }
 
-/// The text, which `expect` prints, and a `main` that returns the error.
+/// Same as `Display`, so that `unwrap` and `main` print a readable report.
 impl fmt::Debug for CheckError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -77,8 +75,8 @@ impl fmt::Debug for CheckError {
 ///
 /// # Errors
 ///
-/// [`CheckError::Violation`] if it is not, even if another key is undecided. [`CheckError::Undecided`] if no violation was
-/// found, but the steps did not suffice for some key.
+/// [`CheckError::Violation`] if any key is not linearizable. Otherwise [`CheckError::Undecided`] if the check of any
+/// key reached the step limit.
 pub fn check<M: Model>(
     history: &History<M::Operation, M::Outcome>,
     model: &M,
@@ -86,7 +84,7 @@ pub fn check<M: Model>(
     check_within(history, model, MAX_STEPS)
 }
 
-/// The same as [`check`], in up to `steps` steps for each key.
+/// Like [`check`], with a limit of `steps` for each key.
 ///
 /// # Errors
 ///
@@ -96,6 +94,41 @@ pub fn check_within<M: Model>(
     model: &M,
     steps: u64,
 ) -> Result<(), CheckError> {
+    check_keys(
+        history,
+        model,
+        steps,
+        &Presentation {
+            recorded: None,
+            times: &[],
+        },
+    )
+}
+
+/// Checks a recorded history after [settling](Model::settle) it. `times` maps logical times to clock times.
+pub(crate) fn settle_and_check<M: Model<Operation: Clone, Outcome: Clone>>(
+    history: &History<M::Operation, M::Outcome>,
+    model: &M,
+    times: &[Duration],
+) -> Result<(), CheckError> {
+    let presentation = Presentation {
+        recorded: Some(history.entries()),
+        times,
+    };
+    check_keys(
+        &model.settle(history.clone()),
+        model,
+        MAX_STEPS,
+        &presentation,
+    )
+}
+
+fn check_keys<M: Model>(
+    history: &History<M::Operation, M::Outcome>,
+    model: &M,
+    steps: u64,
+    presentation: &Presentation<'_, M>,
+) -> Result<(), CheckError> {
     let mut partitions: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for indexed in history.entries().iter().enumerate() {
         let key = model.key(&indexed.1.operation);
@@ -103,22 +136,33 @@ pub fn check_within<M: Model>(
     }
     let mut undecided = Ok(());
     for (key, entries) in partitions {
-        let search = |until| Search::new(model, &key, &entries, until).run(steps);
-        match search(u64::MAX) {
+        let search =
+            |until, budget: &mut u64| Search::new(model, &key, &entries, until).run(budget);
+        let mut budget = steps;
+        match search(u64::MAX, &mut budget) {
             Verdict::Linearizable => {}
             Verdict::Undecided => {
                 undecided = undecided.and(Err(CheckError::Undecided {
                     key: format!("{key:?}"),
                     operations: entries.len(),
-                    concurrent: most_concurrent::<M>(&entries),
+                    concurrent: max_concurrency::<M>(&entries),
                     lost: entries.iter().filter(|it| it.1.returned.is_none()).count(),
                     steps,
                 }));
             }
             Verdict::Stuck(stuck) => {
+                budget = steps;
+                let search = |until| search(until, &mut budget);
                 let (last, stuck) = violation::smallest_prefix::<M>(&entries, stuck, search);
-                let violation =
-                    Violation::new(model, &key, history.entries(), &entries, last, stuck);
+                let violation = Violation::new(
+                    model,
+                    &key,
+                    history.entries(),
+                    &entries,
+                    last,
+                    stuck,
+                    presentation,
+                );
                 return Err(CheckError::Violation(Box::new(violation)));
             }
         }
@@ -126,18 +170,51 @@ pub fn check_within<M: Model>(
     undecided
 }
 
-/// How many of the operations that returned were under way at the same time at most.
-fn most_concurrent<M: Model>(entries: &[(usize, &EntryOf<M>)]) -> usize {
+/// Returns the max number of returned operations that were in flight at once.
+fn max_concurrency<M: Model>(entries: &[(usize, &EntryOf<M>)]) -> usize {
     let returned = entries
         .iter()
         .filter_map(|(_, it)| Some((it.invoked, it.returned.as_ref()?.at)));
     let mut changes: Vec<(u64, isize)> = returned
         .flat_map(|(invoked, returned)| [(invoked, 1), (returned, -1)])
         .collect();
-    changes.sort_unstable();
-    let under_way = changes.iter().scan(0, |under_way, (_, change)| {
-        *under_way += change;
-        Some(*under_way)
+    changes.sort_unstable_by_key(|&(time, change)| (time, -change));
+    let in_flight = changes.iter().scan(0, |in_flight, (_, change)| {
+        *in_flight += change;
+        Some(*in_flight)
     });
-    under_way.max().unwrap_or(0).unsigned_abs()
+    in_flight.max().unwrap_or(0).unsigned_abs()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Recorder;
+    use crate::models::registers::{Operation, Outcome, Registers};
+
+    #[test]
+    fn an_old_lost_write_of_the_offending_value_is_drawn_as_lost() {
+        let recorder = Recorder::new();
+        recorder.invoke(1, Operation::Write((), 1)).lost();
+        recorder
+            .invoke(2, Operation::Read(()))
+            .returned(Outcome::Read(1));
+        for value in 2..20 {
+            recorder
+                .invoke(2, Operation::Write((), value))
+                .returned(Outcome::Written);
+        }
+        recorder
+            .invoke(2, Operation::Read(()))
+            .returned(Outcome::Read(1));
+        let times: Vec<_> = (100..200).map(Duration::from_millis).collect();
+        let report = settle_and_check(&recorder.history(), &Registers::new(0), &times)
+            .unwrap_err()
+            .to_string();
+        assert!(report.contains("|write 1 ..."), "{report}");
+        assert!(
+            report.contains("100 ms      lost  client 1: write 1  <- produced"),
+            "{report}"
+        );
+    }
 }

@@ -1,42 +1,46 @@
 //! The search for a linearization of the operations on one key.
 
 use std::collections::HashMap;
+use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 
 use crate::models::{EntryOf, Model};
 
-/// The search. It numbers the operations: first those that returned, in the order of their returns, then those that were
-/// lost, in the order of their invocations.
+/// A depth-first search. Operations are numbered: first the returned operations by return time, then the lost
+/// operations by invocation time.
 pub(super) struct Search<'a, M: Model> {
     model: &'a M,
     initial: M::State,
     operations: Vec<Numbered<'a, M>>,
-    /// How many of them returned.
+    /// The number of returned operations.
     returned: usize,
-    /// The first invocation among the operations that returned, from each one on.
+    /// For each returned operation, the earliest invocation of it and all later returned operations.
     earliest: Vec<u64>,
     steps: u64,
+    max_steps: u64,
     path: Vec<Step<M::State>>,
-    /// What was reached, each with the sets of lost operations that were linearized on the way. Only minimal sets are kept:
-    /// no set contains another.
-    seen: HashMap<Rc<Reached<M::State>>, Vec<Lost>>,
+    /// The visited positions, each with the minimal sets of lost operations that lead to it.
+    seen: HashMap<Rc<Position<M::State>>, Vec<LostSet>>,
 }
 
-/// A bit for each lost operation: whether it is linearized.
-type Lost = Rc<[u64]>;
+/// The set of linearized lost operations, as a bitmap.
+type LostSet = Rc<[u64]>;
 
-/// How many words of a [`Lost`] are copied in a step, so that the steps bound the memory as well.
+/// Copying or comparing this many words of a [`LostSet`] costs one step, so that steps bound both time and memory.
 const WORDS_PER_STEP: usize = 8;
 
+/// Storing this many bytes of a model's state costs one step.
+const STATE_BYTES_PER_STEP: u64 = 256;
+
 struct Numbered<'a, M: Model> {
-    /// Its index in the history.
+    /// The index in the history.
     index: usize,
     entry: &'a EntryOf<M>,
 }
 
-/// A state, and the operations linearized before it, without the lost ones.
+/// A model state and the set of returned operations that were linearized to reach it.
 #[derive(PartialEq, Eq, Hash)]
-struct Reached<T> {
+struct Position<T> {
     /// The first operation that is not linearized. All operations that returned before it are.
     frontier: usize,
     /// The operations that returned later and are linearized, in ascending order.
@@ -46,13 +50,13 @@ struct Reached<T> {
 
 /// The linearization of one more operation.
 struct Step<T> {
-    /// The step before, and the operation. `None` at the start.
+    /// The previous step and the operation, or `None` at the start.
     last: Option<(usize, usize)>,
-    reached: Rc<Reached<T>>,
-    lost: Lost,
+    position: Rc<Position<T>>,
+    lost: LostSet,
 }
 
-/// What to try after a step, in this order.
+/// The candidates to try after a step, in order of preference.
 enum Next {
     Returned,
     /// The lost operations after which the outcome of the frontier fits.
@@ -61,23 +65,23 @@ enum Next {
     Lost,
 }
 
-/// The answer of a search.
+/// The result of a search.
 pub(super) enum Verdict<T> {
     Linearizable,
     Stuck(Stuck<T>),
     Undecided,
 }
 
-/// Where a search that failed got furthest.
+/// The furthest point that a failed search reached.
 pub(super) struct Stuck<T> {
-    /// How many operations had returned, in the order of their returns, before the one that could not be linearized.
+    /// The number of operations that returned before the one that could not be linearized.
     pub(super) frontier: usize,
-    /// A linearization that got so far: indices in the history, each with the state after it.
+    /// A linearization up to that point: indices in the history, each with the resulting state.
     pub(super) linearization: Vec<(usize, T)>,
 }
 
 impl<'a, M: Model> Search<'a, M> {
-    /// A search in what was recorded up to the time `until`: operations that return later count as lost.
+    /// Creates a search in the history up to the time `until`. Operations that return later count as lost.
     pub(super) fn new(
         model: &'a M,
         key: &M::Key,
@@ -103,14 +107,22 @@ impl<'a, M: Model> Search<'a, M> {
             returned,
             earliest,
             steps: 0,
+            max_steps: 0,
             path: Vec::new(),
             seen: HashMap::new(),
         }
     }
 
-    /// Searches depth first, in up to `steps` steps.
-    pub(super) fn run(mut self, steps: u64) -> Verdict<M::State> {
-        let start = Reached {
+    /// Runs the search, and subtracts the steps that it takes from `budget`.
+    pub(super) fn run(mut self, budget: &mut u64) -> Verdict<M::State> {
+        self.max_steps = *budget;
+        let verdict = self.search();
+        *budget = budget.saturating_sub(self.steps);
+        verdict
+    }
+
+    fn search(&mut self) -> Verdict<M::State> {
+        let start = Position {
             frontier: 0,
             ahead: Vec::new(),
             state: self.initial.clone(),
@@ -122,14 +134,14 @@ impl<'a, M: Model> Search<'a, M> {
         let start = self.visit(None, start, lost.into());
         stack.extend(start.map(|step| (step, Next::Returned)));
         while let Some((step, next)) = stack.pop() {
-            let frontier = self.path[step].reached.frontier;
+            let frontier = self.path[step].position.frontier;
             if frontier == self.returned {
                 return Verdict::Linearizable;
             }
-            if frontier > self.path[furthest].reached.frontier {
+            if frontier > self.path[furthest].position.frontier {
                 furthest = step;
             }
-            if self.steps > steps {
+            if self.steps > self.max_steps {
                 return Verdict::Undecided;
             }
             let children = match next {
@@ -148,52 +160,52 @@ impl<'a, M: Model> Search<'a, M> {
             stack.extend(children.map(|child| (child, Next::Returned)));
         }
         Verdict::Stuck(Stuck {
-            frontier: self.path[furthest].reached.frontier,
+            frontier: self.path[furthest].position.frontier,
             linearization: self.linearization(furthest),
         })
     }
 
-    /// Linearizes each operation that returned and can be the next one. Says whether nothing else need be tried.
+    /// Tries each returned operation that can come next. Also returns whether the lost operations can be skipped.
     fn after_returned(&mut self, step: usize) -> (Vec<usize>, bool) {
-        let reached = Rc::clone(&self.path[step].reached);
+        let position = Rc::clone(&self.path[step].position);
         let lost = Rc::clone(&self.path[step].lost);
-        let frontier = reached.frontier;
+        let frontier = position.frontier;
         let limit = self.operations[frontier].returned_at();
         let mut candidates = Vec::new();
         for number in frontier..self.returned {
-            if self.earliest[number] >= limit {
+            if self.earliest[number] > limit {
                 break;
             }
             self.steps += 1;
             let entry = self.operations[number].entry;
-            if entry.invoked >= limit || reached.ahead.binary_search(&number).is_ok() {
+            if entry.invoked > limit || position.ahead.binary_search(&number).is_ok() {
                 continue;
             }
-            let Some(state) = self.apply(&reached.state, number) else {
+            let Some(state) = self.apply(&position.state, number) else {
                 continue;
             };
             if self.changes_nothing(entry) {
-                let child = self.visit(Some((step, number)), reached.with(number, state), lost);
+                let child = self.visit(Some((step, number)), position.with(number, state), lost);
                 return (child.into_iter().collect(), true);
             }
-            candidates.push((self.rank(&reached, number, &state), number, state));
+            candidates.push((self.rank(&position, number, &state), number, state));
         }
         candidates.sort_by_key(|(rank, ..)| *rank);
         let children = candidates.into_iter().filter_map(|(_, number, state)| {
             let lost = Rc::clone(&lost);
-            self.visit(Some((step, number)), reached.with(number, state), lost)
+            self.visit(Some((step, number)), position.with(number, state), lost)
         });
         (children.collect(), false)
     }
 
-    /// Linearizes each lost operation that can be the next one and after which the frontier's outcome fits or does not.
+    /// Tries the lost operations that can come next: those that make the frontier's outcome fit, or the others.
     fn after_lost(&mut self, step: usize, fitting: bool) -> Vec<usize> {
-        let reached = Rc::clone(&self.path[step].reached);
+        let position = Rc::clone(&self.path[step].position);
         let lost = Rc::clone(&self.path[step].lost);
-        let limit = self.operations[reached.frontier].returned_at();
+        let limit = self.operations[position.frontier].returned_at();
         let mut children = Vec::new();
         for (index, number) in (self.returned..self.operations.len()).enumerate() {
-            if self.operations[number].entry.invoked >= limit {
+            if self.operations[number].entry.invoked > limit {
                 break;
             }
             self.steps += 1;
@@ -204,15 +216,15 @@ impl<'a, M: Model> Search<'a, M> {
             if lost[word] & bit != 0 {
                 continue;
             }
-            let Some(state) = self.apply(&reached.state, number) else {
+            let Some(state) = self.apply(&position.state, number) else {
                 continue;
             };
-            if self.apply(&state, reached.frontier).is_some() != fitting {
+            if self.apply(&state, position.frontier).is_some() != fitting {
                 continue;
             }
-            let with_state = Reached {
-                frontier: reached.frontier,
-                ahead: reached.ahead.clone(),
+            let with_state = Position {
+                frontier: position.frontier,
+                ahead: position.ahead.clone(),
                 state,
             };
             let mut lost = lost.to_vec();
@@ -223,7 +235,7 @@ impl<'a, M: Model> Search<'a, M> {
         children
     }
 
-    /// The state after an operation, unless its outcome would not be the one that the client saw.
+    /// Returns the state after an operation, or `None` if the model's outcome differs from the recorded one.
     fn apply(&self, state: &M::State, number: usize) -> Option<M::State> {
         let entry = self.operations[number].entry;
         let (state, outcome) = self.model.apply(state, &entry.operation);
@@ -238,36 +250,43 @@ impl<'a, M: Model> Search<'a, M> {
         })
     }
 
-    /// Which of the operations that returned to try first.
-    fn rank(&self, reached: &Reached<M::State>, number: usize, state: &M::State) -> u8 {
-        if *state == reached.state {
+    /// Ranks a candidate. Lower ranks are tried first.
+    fn rank(&self, position: &Position<M::State>, number: usize, state: &M::State) -> u8 {
+        if *state == position.state {
             0
-        } else if number == reached.frontier {
+        } else if number == position.frontier {
             1
-        } else if self.apply(state, reached.frontier).is_some() {
+        } else if self.apply(state, position.frontier).is_some() {
             2
         } else {
             3
         }
     }
 
-    /// Adds a step, unless as much was reached before with the same or fewer lost operations.
+    /// Adds a step, unless its position was already reached with a subset of these lost operations.
     fn visit(
         &mut self,
         last: Option<(usize, usize)>,
-        reached: Reached<M::State>,
-        lost: Lost,
+        position: Position<M::State>,
+        lost: LostSet,
     ) -> Option<usize> {
-        let reached = Rc::new(reached);
-        let sets = self.seen.entry(Rc::clone(&reached)).or_default();
-        if sets.iter().any(|set| is_subset(set, &lost)) {
+        let mut size = ByteCount(0);
+        position.state.hash(&mut size);
+        self.steps += size.finish() / STATE_BYTES_PER_STEP;
+        let position = Rc::new(position);
+        let sets = self.seen.entry(Rc::clone(&position)).or_default();
+        // With n interchangeable lost operations, there can be n choose n/2 minimal sets.
+        let subset = sets.iter().rev().position(|set| is_subset(set, &lost));
+        let compared = subset.unwrap_or(2 * sets.len());
+        self.steps += (compared * lost.len() / WORDS_PER_STEP) as u64;
+        if subset.is_some() {
             return None;
         }
         sets.retain(|set| !is_subset(&lost, set));
         sets.push(Rc::clone(&lost));
         self.path.push(Step {
             last,
-            reached,
+            position,
             lost,
         });
         Some(self.path.len() - 1)
@@ -278,7 +297,7 @@ impl<'a, M: Model> Search<'a, M> {
         let mut linearization = Vec::new();
         while let Some((previous, number)) = step.last {
             let index = self.operations[number].index;
-            linearization.push((index, step.reached.state.clone()));
+            linearization.push((index, step.position.state.clone()));
             step = &self.path[previous];
         }
         linearization.reverse();
@@ -297,8 +316,8 @@ impl<M: Model> Numbered<'_, M> {
     }
 }
 
-impl<T> Reached<T> {
-    /// What is reached when an operation that returned is linearized as well.
+impl<T> Position<T> {
+    /// Returns the position after linearizing the returned operation `number`.
     fn with(&self, number: usize, state: T) -> Self {
         let mut frontier = self.frontier;
         let mut ahead = self.ahead.clone();
@@ -322,4 +341,17 @@ impl<T> Reached<T> {
 fn is_subset(some: &[u64], all: &[u64]) -> bool {
     let mut words = some.iter().zip(all);
     words.all(|(some, all)| some & !all == 0)
+}
+
+/// Estimates the size of a value from the bytes that it hashes.
+struct ByteCount(u64);
+
+impl Hasher for ByteCount {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 += bytes.len() as u64;
+    }
+
+    fn finish(&self) -> u64 {
+        self.0
+    }
 }

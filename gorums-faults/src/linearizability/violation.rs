@@ -1,16 +1,17 @@
-//! What a history that is not linearizable is reported with.
+//! The report of a history that is not linearizable.
 
 use std::fmt::{self, Display, Formatter};
+use std::time::Duration;
 
 use super::search::{Stuck, Verdict};
 use crate::models::{EntryOf, Model};
-use crate::timeline::Timeline;
+use crate::timeline::{Bar, Timeline};
 
 /// How many operations of the longest linearization are shown.
-const SHOWN: usize = 6;
+const SHOWN_OPERATIONS: usize = 4;
 
-/// The operations that show that a history is not linearizable. `Display` draws them: a line for each client, and a bar for each
-/// operation from its invocation to its return. Those that end with dots were lost.
+/// Evidence that a history is not linearizable. `Display` draws the relevant operations as bars from invocation to
+/// return, and lists them with their times. A bar that ends with dots is a lost operation.
 #[derive(Debug)]
 pub struct Violation {
     key: String,
@@ -20,7 +21,14 @@ pub struct Violation {
     state: String,
     /// How many lost operations are not drawn.
     lost: usize,
-    timeline: Timeline,
+    pub(crate) timeline: Timeline,
+}
+
+/// Information for drawing operations as the clients saw them.
+pub(super) struct Presentation<'a, M: Model> {
+    /// The history before [`Model::settle`] gave returns to lost operations.
+    pub(super) recorded: Option<&'a [EntryOf<M>]>,
+    pub(super) times: &'a [Duration],
 }
 
 impl Violation {
@@ -32,6 +40,7 @@ impl Violation {
         entries: &[(usize, &EntryOf<M>)],
         last: usize,
         stuck: Stuck<M::State>,
+        presentation: &Presentation<'_, M>,
     ) -> Self {
         let until = returned_at::<M>(&history[last]);
         let invoked = history[last].invoked;
@@ -43,21 +52,33 @@ impl Violation {
             Some((_, state)) => state.clone(),
             None => model.initial(key),
         };
+        let causes = Causes::find(model, key, &history[last], entries, &stuck.linearization);
         let linearization = stuck.linearization.into_iter().map(|(index, _)| index);
         let linearization: Vec<usize> = linearization.collect();
-        let before = &linearization[linearization.len().saturating_sub(SHOWN)..];
-        // Each operation that was lost before is concurrent, which can be very many.
+        let before = &linearization[linearization.len().saturating_sub(SHOWN_OPERATIONS)..];
+        // All earlier lost operations are concurrent, and there may be too many to draw.
         let (returned, lost): (Vec<usize>, Vec<usize>) =
             (around.iter().copied()).partition(|index| history[*index].returned.is_some());
         let mut shown = [before, &returned].concat();
+        shown.extend(causes.producer.into_iter().chain(causes.overwriter));
         shown.sort_unstable();
         shown.dedup();
-        let drawn = shown.iter().map(|index| {
-            let entry = &history[*index];
-            let outcome = entry.returned.as_ref().map(|returned| &returned.outcome);
-            (entry, model.show(&entry.operation, outcome))
+        let bars = shown.iter().map(|&index| {
+            let entry = &history[index];
+            let mut recorded = presentation.recorded.into_iter().flatten();
+            let entry = recorded
+                .find(|recorded| recorded.invoked == entry.invoked)
+                .unwrap_or(entry);
+            let mut bar = Bar::new(entry, |operation, outcome| model.show(operation, outcome));
+            if index == last {
+                bar.blame("no valid order explains this outcome");
+            } else if Some(index) == causes.producer {
+                bar.annotate("produced the observed state");
+            } else if Some(index) == causes.overwriter {
+                bar.annotate("replaced the observed state");
+            }
+            bar
         });
-        let marked = shown.iter().position(|index| *index == last);
         Self {
             key: format!("{key:?}"),
             operation: last,
@@ -65,30 +86,29 @@ impl Violation {
             linearization,
             state: format!("{state:?}"),
             lost: lost.iter().filter(|index| !shown.contains(index)).count(),
-            timeline: Timeline::new(&drawn.collect::<Vec<_>>(), marked, "no order explains this"),
+            timeline: Timeline::new(bars.collect(), presentation.times),
         }
     }
 
-    /// The key whose operations are not linearizable, as `Debug` writes it.
+    /// Returns the `Debug` form of the key whose operations are not linearizable.
     pub fn key(&self) -> &str {
         &self.key
     }
 
-    /// The operation whose return ends the smallest prefix that is not linearizable. This and the other numbers are indices
-    /// in the history's [`entries`](crate::History::entries).
+    /// Returns the offending operation, whose return ends the shortest non-linearizable prefix of the history.
+    /// Operations are identified by their indices in [`History::entries`](crate::History::entries).
     ///
     /// The prefix may be longer than the smallest one if the checker could not decide shorter ones.
     pub fn operation(&self) -> usize {
         self.operation
     }
 
-    /// The operations on the same key that were concurrent with it, in the order of their invocations.
+    /// Returns the operations on the same key that were concurrent with the offending one, in invocation order.
     pub fn concurrent(&self) -> &[usize] {
         &self.concurrent
     }
 
-    /// The linearization that got furthest: it has all operations that returned before some point of the history, and the
-    /// checker found none for a later point.
+    /// Returns a linearization of the longest prefix of the history for which the checker found one.
     pub fn linearization(&self) -> &[usize] {
         &self.linearization
     }
@@ -103,15 +123,68 @@ impl Display for Violation {
         if self.lost > 0 {
             writeln!(
                 f,
-                "Lost before, and no explanation either: {} more.",
+                "Other lost operations, which do not explain it either: {}.",
                 self.lost
             )?;
         }
         write!(
             f,
-            "The longest order that explains the others leaves {}.",
+            "The longest valid order ends in the state {}.",
             self.state
         )
+    }
+}
+
+/// The operations that explain where an offending outcome came from, as indices in the history.
+#[derive(Default)]
+struct Causes {
+    /// Led to a state in which the outcome would have been correct.
+    producer: Option<usize>,
+    /// Ended that state.
+    overwriter: Option<usize>,
+}
+
+impl Causes {
+    fn find<M: Model>(
+        model: &M,
+        key: &M::Key,
+        offending: &EntryOf<M>,
+        entries: &[(usize, &EntryOf<M>)],
+        linearization: &[(usize, M::State)],
+    ) -> Self {
+        let fits = |state: &M::State| {
+            let (_, outcome) = model.apply(state, &offending.operation);
+            offending
+                .returned
+                .as_ref()
+                .is_some_and(|returned| returned.outcome == outcome)
+        };
+        let mut causes = Self::default();
+        let initial = model.initial(key);
+        let mut state = &initial;
+        for (index, next) in linearization {
+            match (fits(state), fits(next)) {
+                (false, true) => {
+                    causes = Self {
+                        producer: Some(*index),
+                        overwriter: None,
+                    }
+                }
+                (true, false) => causes.overwriter = Some(*index),
+                _ => {}
+            }
+            state = next;
+        }
+        if causes.overwriter.is_none() && !fits(state) {
+            // The state never occurred, for example because its write failed or came later.
+            let producer = entries.iter().find(|(_, entry)| {
+                [state, &initial]
+                    .into_iter()
+                    .any(|state| fits(&model.apply(state, &entry.operation).0))
+            });
+            causes.producer = producer.map(|(index, _)| *index);
+        }
+        causes
     }
 }
 
@@ -120,14 +193,14 @@ fn returned_at<M: Model>(entry: &EntryOf<M>) -> u64 {
     returned.map_or(u64::MAX, |returned| returned.at)
 }
 
-/// The index of the operation whose return ends the smallest prefix that is not linearizable, and where the search in it
-/// got stuck.
+/// Returns the index of the operation that ends the shortest non-linearizable prefix, and the failed search in that
+/// prefix.
 ///
 /// The search in the whole history can get stuck earlier, because it knows outcomes that the prefix does not have yet.
 pub(super) fn smallest_prefix<M: Model>(
     entries: &[(usize, &EntryOf<M>)],
     mut stuck: Stuck<M::State>,
-    search: impl Fn(u64) -> Verdict<M::State>,
+    mut search: impl FnMut(u64) -> Verdict<M::State>,
 ) -> (usize, Stuck<M::State>) {
     let returned = entries.iter().filter(|(_, entry)| entry.returned.is_some());
     let mut returned: Vec<_> = returned

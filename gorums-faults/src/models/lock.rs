@@ -8,8 +8,8 @@ use super::Model;
 
 /// Locks with names of type `K` and owners of type `O`. For a single lock, `K` is `()`.
 ///
-/// The outcome of an operation is whether it succeeded: a lock is free before it is acquired, and held by the one who releases
-/// it.
+/// The outcome of an operation is whether it succeeded. Only a free lock can be acquired, and only its owner can
+/// release it.
 ///
 /// ```
 /// use gorums_faults::models::{Lock, LockOperation::*};
@@ -37,7 +37,7 @@ pub enum LockOperation<K, O> {
 }
 
 impl<K, O> Lock<K, O> {
-    /// Locks that are all free at first.
+    /// Creates the model, with all locks free.
     pub fn new() -> Self {
         Self { locks: PhantomData }
     }

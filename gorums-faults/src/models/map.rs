@@ -8,8 +8,8 @@ use super::Model;
 
 /// A map with keys of type `K` and values of type `V`.
 ///
-/// The outcome of an operation is the value that the key had before. If clients are not told what a write replaces, use
-/// [`Registers`](super::Registers) whose values are `Option`s.
+/// The outcome of an operation is the key's previous value. If writes do not return the previous value, use
+/// [`Registers`](super::Registers) with `Option` values.
 ///
 /// ```
 /// use gorums_faults::models::{Map, MapOperation::*};
@@ -40,7 +40,7 @@ pub enum MapOperation<K, V> {
 }
 
 impl<K, V> Map<K, V> {
-    /// A map that is empty at first.
+    /// Creates the model of an empty map.
     pub fn new() -> Self {
         Self { pairs: PhantomData }
     }

@@ -1,4 +1,4 @@
-//! What objects do when operations are applied to them one after another.
+//! Sequential specifications of common objects.
 
 mod lock;
 mod map;
@@ -15,7 +15,8 @@ pub use map::{Map, MapOperation};
 pub use queue::{Queue, QueueOperation};
 pub use registers::Registers;
 
-/// Objects as they would be on a single machine: a sequential specification. [`check`](crate::check) compares a history with it.
+/// A sequential specification: the behaviour of an object on a single machine. [`check`](crate::check) compares a
+/// history with it.
 ///
 /// ```
 /// use gorums_faults::{Model, Recorder, check};
@@ -48,38 +49,37 @@ pub use registers::Registers;
 /// assert!(check(&recorder.history(), &Counter).is_err());
 /// ```
 pub trait Model {
-    /// Names one of several objects that do not depend on each other. `()` if there is only one.
+    /// Identifies one of several independent objects. Use `()` for a single object.
     type Key: Ord + Debug;
     /// The state of one object.
     type State: Clone + Eq + Hash + Debug;
-    /// What clients ask for.
+    /// An operation on an object.
     type Operation: Debug;
-    /// What clients are told.
+    /// The result of an operation.
     type Outcome: PartialEq + Debug;
 
-    /// The object that the operation is applied to.
+    /// Returns the key of the object that the operation applies to.
     fn key(&self, operation: &Self::Operation) -> Self::Key;
 
-    /// The state of an object before all operations.
+    /// Returns the initial state of an object.
     fn initial(&self, key: &Self::Key) -> Self::State;
 
-    /// The state after the operation, and its outcome.
+    /// Returns the state after the operation, and the operation's outcome.
     fn apply(
         &self,
         state: &Self::State,
         operation: &Self::Operation,
     ) -> (Self::State, Self::Outcome);
 
-    /// Whether an operation with this outcome leaves every state as it is. Reads do, and compare-and-swaps that fail. It
-    /// makes checks faster.
+    /// Returns whether an operation with this outcome is read-only in every state, such as a read or a failed
+    /// compare-and-swap. This speeds up the check.
     ///
-    /// Writes do not: one that writes the value that is already there changes other states. If this is `true` for such an
-    /// operation, linearizable histories are reported as violations.
+    /// Never return `true` for a write, even if it writes the current value: the check would report false violations.
     fn changes_nothing(&self, _: &Self::Operation, _: &Self::Outcome) -> bool {
         false
     }
 
-    /// What reports show of an operation, and of its outcome unless it was lost.
+    /// Formats an operation for reports. `outcome` is `None` if the operation has not returned.
     fn show(&self, operation: &Self::Operation, outcome: Option<&Self::Outcome>) -> String {
         match outcome {
             Some(outcome) => format!("{operation:?} = {outcome:?}"),
@@ -87,8 +87,8 @@ pub trait Model {
         }
     }
 
-    /// The same history with fewer lost operations, which make a check slow. It has to be linearizable if, and only if, the given
-    /// one is.
+    /// Returns an equivalent history with fewer lost operations, to speed up the check. The result must be linearizable
+    /// if and only if `history` is.
     fn settle(
         &self,
         history: History<Self::Operation, Self::Outcome>,

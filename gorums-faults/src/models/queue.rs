@@ -38,7 +38,7 @@ pub enum QueueOperation<K, V> {
 }
 
 impl<K, V> Queue<K, V> {
-    /// Queues that are all empty at first.
+    /// Creates the model, with all queues empty.
     pub fn new() -> Self {
         Self {
             queues: PhantomData,

@@ -13,7 +13,7 @@ use crate::history::History;
 ///
 /// For a single register, `K` is `()`. For a map whose keys may be absent, `V` is an `Option`.
 ///
-/// Write each value once: then lost writes cost a check little, because a read tells which write it saw.
+/// Write each value only once. A read then identifies its write, which makes lost writes cheap to check.
 ///
 /// ```
 /// use gorums_faults::models::registers::{Operation, Outcome, Registers};
@@ -22,7 +22,7 @@ use crate::history::History;
 /// let recorder = Recorder::new();
 /// let write = recorder.invoke(1, Operation::Write("x", 5));
 /// recorder.invoke(2, Operation::Read("x")).returned(Outcome::Read(5));
-/// // The write timed out: it may have taken effect, and did in the eyes of the read.
+/// // The write timed out: the read shows that it took effect anyway.
 /// write.lost();
 /// assert!(check(&recorder.history(), &Registers::new(0)).is_ok());
 /// recorder.invoke(2, Operation::Read("x")).returned(Outcome::Read(0));
@@ -52,7 +52,7 @@ pub enum Operation<K, V> {
     },
 }
 
-/// What an operation returns.
+/// The result of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome<V> {
     /// The value that was read.
@@ -64,7 +64,7 @@ pub enum Outcome<V> {
 }
 
 impl<K, V> Registers<K, V> {
-    /// Registers that all have the value `initial` at first.
+    /// Creates the model, with all registers set to `initial`.
     pub fn new(initial: V) -> Self {
         Self {
             initial,
@@ -74,14 +74,13 @@ impl<K, V> Registers<K, V> {
 }
 
 impl<K, V> Operation<K, V> {
-    /// The register.
     fn key(&self) -> &K {
         match self {
             Self::Read(key) | Self::Write(key, _) | Self::CompareAndSwap { key, .. } => key,
         }
     }
 
-    /// The value that the register gets if the operation takes effect, and what the client is told then.
+    /// Returns the written value and the outcome, if the operation takes effect.
     fn effect(&self) -> Option<(&V, Outcome<V>)> {
         match self {
             Self::Read(_) => None,

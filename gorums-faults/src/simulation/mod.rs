@@ -1,144 +1,225 @@
-//! Whole systems in memory, under a simulated clock, while replicas and network fail at random.
+//! Randomized simulation of a whole system.
 
-mod cluster;
-mod faults;
+mod injector;
+mod main_loop;
+mod network;
+mod plan;
+mod report;
+mod schedule;
 mod shrink;
+mod socket;
+mod summary;
+mod world;
 
 use std::fmt::{self, Debug, Formatter};
 use std::ops::Range;
+use std::sync::Mutex;
 use std::time::Duration;
 
-use fastrand::Rng;
-use gorums_runtime::{Server, System};
-use tokio::runtime::Builder;
+use futures::FutureExt;
+use gorums_runtime::{Method, Server, System};
 
-use crate::clients::{Client, Clients};
+use crate::clients::{Client, Clients, HistoryOf};
 use crate::disk::Disk;
+use crate::fault::Fault;
 use crate::history::History;
 use crate::seeds::{self, Failure};
+use crate::sync::lock;
+use crate::trace::{Formats, Level, Trace};
+use crate::workload::Workload;
 
-pub use cluster::Cluster;
+use plan::{Plan, Settings};
+use summary::Summary;
+use world::MakeReplica;
 
-use faults::Unrest;
-
-/// A system whose clients act while replicas and network fail. When all is mended, it has to serve them again.
+/// A system of replicas and clients that runs in simulated time under random [faults](Fault).
 ///
-/// A seed decides the faults, the operations and all delays. It does not decide which of several futures that are ready at the same
-/// time tokio's `select!` polls first, unless tokio is built with `RUSTFLAGS='--cfg tokio_unstable'`. Then a seed always gives the
-/// same history.
+/// A run has two phases. First the clients perform random operations while faults are injected. Then all faults heal,
+/// and the system must [serve every client](Client::last) again. The seed determines the faults, the operations and all
+/// delays, provided that the code under test is [deterministic](crate#determinism).
 pub struct Simulation<C: Client> {
-    replicas: u32,
-    replica: Box<Replica>,
+    replica: Box<MakeReplica>,
     clients: Clients<C>,
-    unrest: Duration,
-    recovery: Duration,
+    settings: Settings,
+    formats: Formats,
 }
 
-type Replica = dyn Fn(&System, Disk) -> Server + Send + Sync;
-
 impl<C: Client> Simulation<C> {
-    /// The replicas 1 to `replicas`, and their clients. `replica` makes the services of each replica from its system and its disk,
-    /// now and after each crash.
+    /// Creates a simulation of the replicas 1 to `replicas`. `replica` creates a replica's services from its system and
+    /// its disk, at the start and after each crash. A crash ends all tasks that the replica has spawned.
     pub fn new<S: Into<Server>>(
         replicas: u32,
         replica: impl Fn(&System, Disk) -> S + Send + Sync + 'static,
         clients: Clients<C>,
     ) -> Self {
         Self {
-            replicas,
             replica: Box::new(move |system, disk| replica(system, disk).into()),
+            settings: Settings::new(replicas, clients.count),
             clients,
-            unrest: Duration::from_secs(2),
-            recovery: Duration::from_secs(10),
+            formats: Formats::default(),
         }
     }
 
-    /// How long replicas and network fail, in simulated time: 2 s unless this is called.
+    /// Scales the durations of faults, and the clients' pauses, to a timeout of the protocol, such as its lease or its
+    /// election timeout. Seeds use between half and twice this scale, and a crash or partition lasts up to five scales.
+    ///
+    /// By default, the scale varies between 200 ms and four times the timeout of the clients' first call, but is at
+    /// most 5 s. An explicit scale is at least 1 ms.
+    #[must_use]
+    pub fn time_scale(mut self, timeout: Duration) -> Self {
+        self.settings.time_scale = Some(timeout.max(Duration::from_millis(1)));
+        self
+    }
+
+    /// Sets the length of the fault phase in simulated time. The default is ten [time scales](Self::time_scale).
     #[must_use]
     pub fn unrest(mut self, duration: Duration) -> Self {
-        self.unrest = duration;
+        self.settings.unrest = Some(duration);
         self
     }
 
-    /// How long the system may take afterwards until all clients have performed their [last](Client::last) operations, in simulated
-    /// time: 10 s unless this is called.
+    /// Sets how much simulated time the system has to [serve every client](Client::last) after the faults heal. The
+    /// default is 20 times the clients' timeout, between 10 s and 100 s, and at least 20 times an explicit
+    /// [time scale](Self::time_scale).
     #[must_use]
     pub fn recovery(mut self, longest: Duration) -> Self {
-        self.recovery = longest;
+        self.settings.recovery = Some(longest);
         self
     }
 
-    /// Runs the simulation that each seed gives, on all processors.
-    ///
-    /// The environment can ask for other seeds: `SEEDS=10000` for that many, `SEED=7` for only this one, and to print the faults as
-    /// they happen.
+    /// Lets each replica's clock run at varying rates between `1 - max` and `1 + max`. This affects tokio's `Instant` and
+    /// timers, and [`wall_clock`](crate::wall_clock). Use a large value such as 0.2, both here and in the protocol: a
+    /// realistic drift rarely matters in a run of a few seconds.
     ///
     /// # Panics
     ///
-    /// If a run fails. The message has its seed, what is wrong, and the faults without which it does not happen.
+    /// Unless `0 <= max < 1`.
+    #[must_use]
+    pub fn clock_drift(mut self, max: f64) -> Self {
+        assert!(
+            (0.0..1.0).contains(&max),
+            "clock drift must be at least 0 and less than 1 (0.1 is 10%), not {max}"
+        );
+        self.settings.max_drift = max;
+        self
+    }
+
+    /// Lets the [clocks](crate::wall_clock) of any two machines differ by up to `max` at the start of a run.
+    #[must_use]
+    pub fn clock_offset(mut self, max: Duration) -> Self {
+        self.settings.max_offset = max;
+        self
+    }
+
+    /// Lets commits fail while their replica keeps running. After the first failure, all its commits fail until the
+    /// simulator restarts it. A panic during that time counts as a crash, not as a bug.
+    #[must_use]
+    pub fn disk_errors(mut self) -> Self {
+        self = self.without(Fault::DiskError);
+        self.settings.faults.push(Fault::DiskError);
+        self
+    }
+
+    /// Disables a kind of fault that the protocol is not meant to tolerate. Disabling [`Fault::Crash`] also disables
+    /// [`Fault::PowerFailure`].
+    #[must_use]
+    pub fn without(mut self, fault: Fault) -> Self {
+        self.settings.faults.retain(|&other| {
+            other != fault && (fault, other) != (Fault::Crash, Fault::PowerFailure)
+        });
+        self
+    }
+
+    /// Makes traces and diagrams show the messages of method `M` with their field names, as in
+    /// `show::<register_gorums::methods::Write>()`. By default they show field numbers.
+    #[must_use]
+    pub fn show<M: Method<Request: Debug, Reply: Debug>>(mut self) -> Self {
+        self.formats.add::<M>();
+        self
+    }
+
+    /// Runs one simulation per seed, on all processors, and prints a summary of the operations and faults.
+    ///
+    /// The environment variable `SEEDS=10000` sets the number of seeds. `SEED=7` runs only that seed, and prints its
+    /// operations, messages, commits and faults.
+    ///
+    /// # Panics
+    ///
+    /// If a [run](Self::run) fails. The run is first shrunk to the faults and clients that the failure needs. The message
+    /// has the seed, the failure, those faults, and the path of a space-time diagram.
+    #[track_caller]
     pub fn seeds(seeds: Range<u64>, simulation: impl Fn(u64) -> Self + Sync) {
-        let run = |seed| simulation(seed).run(seed).map(drop);
-        if let Some((seed, failure)) = seeds::find(seeds, &run) {
-            panic!("SEED={seed}: {}", shrink::report(seed, failure, simulation));
+        let summary = Mutex::new(Summary::default());
+        let run = |seed| {
+            let simulation = simulation(seed);
+            let plan = simulation.plan(seed)?;
+            let (result, trace) = simulation.run_plan(&plan, trace_level());
+            lock(&summary).add(&plan, &result?, &trace, simulation.clients.has_checks());
+            Ok(())
+        };
+        let Some((seed, failure)) = seeds::first_failure(&seeds::selected(seeds), &run) else {
+            return println!("{}", lock(&summary));
+        };
+        let rerun = |plan: &Plan, level| {
+            let (result, trace) = simulation(seed).run_plan(plan, level);
+            (result.err(), trace)
+        };
+        match simulation(seed).plan(seed) {
+            Ok(plan) => panic!("SEED={seed}: {}", report::report(plan, &failure, &rerun)),
+            Err(error) => panic!("SEED={seed}: {error}"),
         }
     }
 
-    /// Makes one run. Returns what the clients saw.
+    /// Runs one seed without shrinking, and returns the history of the clients' operations. If the environment variable
+    /// `SEED` is set, it prints a trace, and writes a diagram if the run fails.
+    ///
+    /// If the code under test blocks the thread for 30 s of real time (`HANG_SECONDS`), the process prints the seed and
+    /// exits.
     ///
     /// # Errors
     ///
-    /// If a model or an invariant does not hold, the system does not recover in time, or a replica does not start.
+    /// If a model or an invariant is violated, a replica or a client panics, the system does not recover in time, or a
+    /// replica does not start.
     pub fn run(self, seed: u64) -> Result<History<C::Operation, C::Outcome>, Failure> {
-        let unrest = self.draw(seed);
-        self.run_with(seed, unrest, seeds::is_single())
+        let (result, trace) = self.run_plan(&self.plan(seed)?, trace_level());
+        if let Err(failure) = &result
+            && seeds::is_single()
+        {
+            println!("{}", report::write_diagram(seed, failure, &trace));
+        }
+        result
     }
 
-    /// What fails with this seed.
-    fn draw(&self, seed: u64) -> Unrest {
-        // Not the numbers that the first disk draws.
-        let rng = Rng::with_seed(seed).fork();
-        Unrest::draw(self.replicas, self.clients.number, self.unrest, rng)
+    fn plan(&self, seed: u64) -> Result<Plan, Failure> {
+        if self.settings.replicas == 0 {
+            return Err("a simulation needs at least one replica".into());
+        }
+        Ok(Plan::draw(&self.settings, seed))
     }
 
-    fn run_with(
-        self,
-        seed: u64,
-        unrest: Unrest,
-        prints: bool,
-    ) -> Result<History<C::Operation, C::Outcome>, Failure> {
-        simulate(async {
-            let cluster = Cluster::start(self.replicas, seed, self.replica).await?;
-            let unrest = unrest.run(&cluster, prints);
-            let manager = async |number| cluster.client(number).await;
-            self.clients
-                .run(!seed, manager, unrest, self.recovery)
-                .await
-        })
+    fn run_plan(&self, plan: &Plan, level: Level) -> (Result<HistoryOf<C>, Failure>, Trace) {
+        let trace = Trace::new(level, self.formats.clone());
+        let workload = Workload::new(&self.clients, &trace);
+        let result = main_loop::run(plan, &*self.replica, &trace, &|environment| {
+            workload.run(environment).boxed_local()
+        });
+        (workload.check(result), trace)
+    }
+}
+
+fn trace_level() -> Level {
+    if seeds::is_single() {
+        Level::Print
+    } else {
+        Level::Faults
     }
 }
 
 impl<C: Client> Debug for Simulation<C> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.debug_struct("Simulation")
-            .field("replicas", &self.replicas)
             .field("clients", &self.clients)
-            .field("unrest", &self.unrest)
-            .field("recovery", &self.recovery)
+            .field("settings", &self.settings)
             .finish_non_exhaustive()
     }
-}
-
-/// Runs a simulation in this thread, under a clock that jumps to the next event whenever nothing is left to do.
-///
-/// # Errors
-///
-/// That of the simulation, or of the runtime.
-pub fn simulate<T>(simulation: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    let mut builder = Builder::new_current_thread();
-    #[cfg(tokio_unstable)]
-    builder.rng_seed(tokio::runtime::RngSeed::from_bytes(
-        b"any, but always the same",
-    ));
-    let runtime = builder.enable_all().start_paused(true).build()?;
-    runtime.block_on(simulation)
 }

@@ -14,7 +14,7 @@ mod register {
 use register::register_gorums::{RegisterConfiguration, RegisterReplica, RegisterReplicaServer};
 use register::{ReadRequest, State, WriteResponse};
 
-/// Keeps the newest value in memory. That is the fault: a crash loses it.
+/// Keeps the newest value in memory. This is the bug: a crash loses it.
 #[derive(Default)]
 struct Replica(Mutex<State>);
 
@@ -45,7 +45,7 @@ impl User {
     async fn read(&self) -> Option<u64> {
         let call = self.0.read(ReadRequest {}).with_timeout(Duration::from_secs(1));
         let newest = call.majority().await.ok()?.take_max_by_key(|state| state.value)?;
-        // So that no later read returns an older value.
+        // Write back, so that no later read returns an older value.
         self.write(newest).await?;
         Some(newest.value)
     }

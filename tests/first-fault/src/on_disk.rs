@@ -23,7 +23,7 @@ impl RegisterReplica for Replica {
             current.value = current.value.max(written.value);
             self.1.commit([("state", Some(current.encode_to_vec()))])
         };
-        // First the disk, then the answer.
+        // Reply only after the value is durable.
         durable.await.map_err(|error| Status::unavailable(error.to_string()))?;
         Ok(WriteResponse {})
     }

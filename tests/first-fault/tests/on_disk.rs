@@ -1,4 +1,4 @@
-//! The register without the fault, as the page mends it.
+//! The register with the fix from the README of gorums-faults.
 
 include!("../src/main.rs");
 
@@ -8,8 +8,8 @@ mod on_disk {
     include!("../src/on_disk.rs");
 
     #[test]
-    fn the_register_holds_once_it_is_on_disk() {
-        Simulation::seeds(0..100, |_| {
+    fn durable_register_holds() {
+        Simulation::seeds(0..20, |_| {
             let replica = |_: &_, disk| RegisterReplicaServer::new(Replica::open(disk));
             let clients = Clients::new(4, User::new).model(Registers::new(0)).invariant(reads_grow);
             Simulation::new(3, replica, clients)

@@ -1,10 +1,10 @@
-//! The files of this crate are those on the first page of gorums-faults, and their fault is found.
+//! Checks that this crate matches the README of gorums-faults, and that the simulator finds its bug.
 
 use std::process::Command;
 
 const PAGE: &str = include_str!("../../../gorums-faults/README.md");
 
-/// The blocks of code in this language.
+/// Returns the README's code blocks in a language.
 fn blocks(language: &str) -> Vec<&'static str> {
     let start = format!("```{language}\n");
     let blocks = PAGE.split(&start).skip(1);
@@ -12,7 +12,7 @@ fn blocks(language: &str) -> Vec<&'static str> {
 }
 
 #[test]
-fn the_files_on_the_page_are_those_of_this_crate() {
+fn readme_matches_the_source_files() {
     let code = [
         include_str!("../src/main.rs"),
         include_str!("../build.rs"),
@@ -23,11 +23,14 @@ fn the_files_on_the_page_are_those_of_this_crate() {
 }
 
 #[test]
-fn it_finds_the_fault_and_what_it_takes() {
-    let output = Command::new(env!("CARGO_BIN_EXE_first-fault")).output().expect("it runs");
+fn program_reports_the_bug_and_its_faults() {
+    let output = Command::new(env!("CARGO_BIN_EXE_first-fault"))
+        .env_remove("SEEDS")
+        .output()
+        .expect("it runs");
     assert!(!output.status.success());
     let report = String::from_utf8_lossy(&output.stderr);
-    for part in ["SEED=", "client 1", "^^^", "faults:\n", "crash replica"] {
+    for part in ["SEED=", "Diagram: ", "^^^", "faults:\n", "crash replica"] {
         assert!(report.contains(part), "{part:?} is not in {report}");
     }
 }

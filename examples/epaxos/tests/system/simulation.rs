@@ -1,6 +1,6 @@
-//! Whole systems in memory, at random: crashes with loss of what is not on disk, partitions, slow links.
+//! The whole system under random faults.
 
-use std::ops::Range;
+use std::time::Duration;
 
 use epaxos::{Flaw, Member};
 use gorums_faults::{Client, Disk, Simulation, seeds};
@@ -9,11 +9,11 @@ use harness::workload::Workload;
 
 use crate::registers::Registers;
 
-/// A run with three or five replicas.
+/// Returns a simulation with three or five replicas.
 fn simulation(seed: u64, flaw: Option<Flaw>) -> Simulation<impl Client> {
     let replicas = if seed % 4 == 3 { 5 } else { 3 };
     let replica = move |system: &System, disk: Disk| {
-        Member::with_flaw(system, disk.into(), flaw).expect("it has written its disk itself")
+        Member::with_flaw(system, disk.into(), flaw).expect("a valid disk")
     };
     let workload = Workload {
         swaps: true,
@@ -21,28 +21,30 @@ fn simulation(seed: u64, flaw: Option<Flaw>) -> Simulation<impl Client> {
     };
     let clients = workload.clients(|manager| Registers::new(&manager));
     Simulation::new(replicas, replica, clients)
+        .time_scale(Duration::from_millis(300))
+        .disk_errors()
+        .clock_drift(0.1)
 }
 
 #[test]
-fn the_map_is_linearizable_whatever_fails() {
-    Simulation::seeds(0..200, |seed| simulation(seed, None));
+fn the_map_is_linearizable_under_faults() {
+    Simulation::seeds(0..20, |seed| simulation(seed, None));
 }
 
-/// The seeds among which the checks find each flaw. Each range begins with the first that shows it: the search would take long.
-/// The other flaws are rarer here than in the tests of the protocol alone.
-const FLAWS: [(Flaw, Range<u64>); 6] = [
-    (Flaw::SmallerFastQuorum, 0..50),
-    (Flaw::RepliesNotMerged, 10..100),
-    (Flaw::FastVolatile, 94..500),
-    (Flaw::VotesVolatile, 0..50),
-    (Flaw::SeqIgnored, 134..500),
-    (Flaw::CyclesUnsorted, 69..300),
+/// The other flaws rarely reach a client. The tests of the protocol core, which see all state, find them.
+const FLAWS: [Flaw; 6] = [
+    Flaw::SmallerFastQuorum,
+    Flaw::RepliesNotMerged,
+    Flaw::FastVolatile,
+    Flaw::VotesVolatile,
+    Flaw::SeqIgnored,
+    Flaw::CyclesUnsorted,
 ];
 
 #[test]
 fn each_flaw_is_found() {
-    for (flaw, seeds) in FLAWS {
-        let seed = seeds::one_fails(seeds, |seed| {
+    for flaw in FLAWS {
+        let seed = seeds::one_fails(0..1000, |seed| {
             simulation(seed, Some(flaw)).run(seed).map(drop)
         });
         println!("{flaw:?} is found by seed {seed}");

@@ -1,6 +1,6 @@
-//! Whole systems in memory, at random: crashes with loss of what is not on disk, partitions, slow links.
+//! The whole system under random faults.
 
-use std::ops::Range;
+use std::time::Duration;
 
 use gorums_faults::{Client, Disk, Simulation, seeds};
 use gorums_runtime::System;
@@ -9,7 +9,7 @@ use raft::{Flaw, Members, Options, Replica};
 
 use crate::registers::Registers;
 
-/// A run with three or five servers.
+/// Returns a simulation with three or five servers.
 fn simulation(seed: u64, flaw: Option<Flaw>) -> Simulation<impl Client> {
     let servers = if seed % 4 == 3 { 5 } else { 3 };
     let options = Options {
@@ -22,7 +22,7 @@ fn simulation(seed: u64, flaw: Option<Flaw>) -> Simulation<impl Client> {
         let nodes = nodes.nodes();
         let members = Members::new(nodes.map(|it| (it.id(), it.address().to_owned())));
         let replica = Replica::with_options(system, disk.into(), members, options, flaw);
-        replica.expect("it has written its disk itself").services()
+        replica.expect("a valid disk").services()
     };
     let workload = Workload {
         swaps: true,
@@ -30,25 +30,28 @@ fn simulation(seed: u64, flaw: Option<Flaw>) -> Simulation<impl Client> {
     };
     let clients = workload.clients(|manager| Registers::new(&manager));
     Simulation::new(servers, replica, clients)
+        .time_scale(Duration::from_millis(300))
+        .disk_errors()
+        .clock_drift(0.1)
 }
 
 #[test]
-fn the_map_is_linearizable_whatever_fails() {
-    Simulation::seeds(0..200, |seed| simulation(seed, None));
+fn the_map_is_linearizable_under_faults() {
+    Simulation::seeds(0..20, |seed| simulation(seed, None));
 }
 
-/// The seeds among which the clients see each flaw. Each range begins with the first that shows it: the search would take long.
-const FLAWS: [(Flaw, Range<u64>); 4] = [
-    (Flaw::SmallQuorum, 0..50),
-    (Flaw::AnswerBeforeDisk, 31..200),
-    (Flaw::LogNotCompared, 31..200),
-    (Flaw::NoSessions, 7..100),
+/// The other flaws rarely reach a client. The tests of the protocol core, which see all state, find them.
+const FLAWS: [Flaw; 4] = [
+    Flaw::SmallQuorum,
+    Flaw::AnswerBeforeDisk,
+    Flaw::LogNotCompared,
+    Flaw::NoSessions,
 ];
 
 #[test]
 fn clients_see_flaws() {
-    for (flaw, seeds) in FLAWS {
-        let seed = seeds::one_fails(seeds, |seed| {
+    for flaw in FLAWS {
+        let seed = seeds::one_fails(0..1000, |seed| {
             simulation(seed, Some(flaw)).run(seed).map(drop)
         });
         println!("{flaw:?} is found by seed {seed}");

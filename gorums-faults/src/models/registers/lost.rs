@@ -1,4 +1,4 @@
-//! Which of the lost operations on registers took effect, as far as others show it.
+//! Infers from other operations whether lost register operations took effect.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
@@ -8,18 +8,18 @@ use crate::history::{self, History, Returned};
 
 type Entry<K, V> = history::Entry<Operation<K, V>, Outcome<V>>;
 
-/// The same history with fewer lost operations. It is linearizable if, and only if, the given one is.
+/// Returns an equivalent history with fewer lost operations.
 ///
-/// A lost operation whose value some client saw took effect before that client was told, if no other operation writes the
-/// value. One whose value nobody can have seen is left out.
+/// If a lost operation is the only writer of an observed value, it took effect before the observer returned. If its
+/// value cannot have been observed, it is removed.
 pub(super) fn settle<K: Clone + Ord, V: Clone + Eq + Hash>(
     history: History<Operation<K, V>, Outcome<V>>,
     initial: &V,
 ) -> History<Operation<K, V>, Outcome<V>> {
     let mut entries = history.entries().to_vec();
-    // A compare-and-swap that took effect saw a value, so that each round can settle more.
+    // A settled compare-and-swap has itself observed a value, so repeat until nothing changes.
     loop {
-        let seen = Seen::of(&entries, initial);
+        let seen = Observations::of(&entries, initial);
         let settled = entries.iter().map(|entry| seen.settle(entry)).collect();
         let settled: Vec<Option<_>> = settled;
         if settled.iter().all(Option::is_none) {
@@ -32,28 +32,28 @@ pub(super) fn settle<K: Clone + Ord, V: Clone + Eq + Hash>(
     }
 }
 
-/// What clients saw.
-struct Seen<'a, K, V> {
+/// The values that clients observed.
+struct Observations<'a, K, V> {
     registers: BTreeMap<&'a K, Register<'a, V>>,
 }
 
 struct Register<'a, V> {
     values: HashMap<&'a V, Value>,
-    /// Whether a compare-and-swap failed, which any value but one may have caused.
+    /// Whether a compare-and-swap failed. It may have observed any value except the expected one.
     has_failed_swap: bool,
 }
 
 #[derive(Default)]
 struct Value {
-    /// How often it may have been written.
+    /// The number of operations that may have written the value.
     writes: usize,
-    /// The first return of an operation that saw it.
+    /// The earliest return of an operation that observed the value.
     first: Option<u64>,
-    /// Whether a lost compare-and-swap may have seen it.
-    maybe: bool,
+    /// Whether a lost compare-and-swap may have observed the value.
+    maybe_observed: bool,
 }
 
-impl<'a, K: Ord, V: Clone + Eq + Hash> Seen<'a, K, V> {
+impl<'a, K: Ord, V: Clone + Eq + Hash> Observations<'a, K, V> {
     fn of(entries: &'a [Entry<K, V>], initial: &'a V) -> Self {
         let mut registers = BTreeMap::new();
         for Entry {
@@ -69,16 +69,16 @@ impl<'a, K: Ord, V: Clone + Eq + Hash> Seen<'a, K, V> {
             }
             match (operation, returned) {
                 (Operation::CompareAndSwap { expected, .. }, None) => {
-                    register.value(expected).maybe = true;
+                    register.value(expected).maybe_observed = true;
                 }
                 (_, None) => {}
-                (operation, Some(returned)) => register.see(operation, returned),
+                (operation, Some(returned)) => register.observe(operation, returned),
             }
         }
         Self { registers }
     }
 
-    /// The return of an operation that was lost, but took effect.
+    /// Infers the return of a lost operation that must have taken effect.
     fn settle(&self, entry: &Entry<K, V>) -> Option<Returned<Outcome<V>>> {
         if entry.returned.is_some() {
             return None;
@@ -90,7 +90,7 @@ impl<'a, K: Ord, V: Clone + Eq + Hash> Seen<'a, K, V> {
         (value.writes == 1).then_some(Returned { at, outcome })
     }
 
-    /// Whether the operation returned, or may explain what others saw.
+    /// Returns whether the operation returned or may explain another outcome.
     fn is_needed(&self, entry: &Entry<K, V>) -> bool {
         if entry.returned.is_some() {
             return true;
@@ -100,7 +100,7 @@ impl<'a, K: Ord, V: Clone + Eq + Hash> Seen<'a, K, V> {
         };
         let register = &self.registers[entry.operation.key()];
         let value = &register.values[value];
-        register.has_failed_swap || value.first.is_some() || value.maybe
+        register.has_failed_swap || value.first.is_some() || value.maybe_observed
     }
 }
 
@@ -120,7 +120,7 @@ impl<'a, V: Clone + Eq + Hash> Register<'a, V> {
         self.values.entry(value).or_default()
     }
 
-    fn see<K>(&mut self, operation: &'a Operation<K, V>, returned: &'a Returned<Outcome<V>>) {
+    fn observe<K>(&mut self, operation: &'a Operation<K, V>, returned: &'a Returned<Outcome<V>>) {
         let seen = match (operation, &returned.outcome) {
             (_, Outcome::Read(value)) => value,
             (Operation::CompareAndSwap { expected, .. }, Outcome::Swapped(true)) => expected,

@@ -1,4 +1,4 @@
-//! Replicas in memory, with disks that survive them.
+//! An in-memory cluster for tests that script their own faults.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,11 +8,11 @@ use gorums_runtime::testing::{self, Systems};
 use gorums_runtime::{Backoff, Manager, NodeId, Server, System};
 
 use crate::disk::{Disk, SimulatedDisk};
+use crate::lockstep;
 
-/// The first id of a client.
-const CLIENTS: u32 = 1000;
+const CLIENT_ID_OFFSET: u32 = 1000;
 
-/// The members of a system in memory, for tests that decide themselves what fails. They stop when this is dropped.
+/// An in-memory cluster with simulated disks, for tests that script their own faults. Dropping it kills the replicas.
 ///
 /// ```
 /// use gorums_faults::{Cluster, Disk, Failure, simulate};
@@ -38,8 +38,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the members 1 to `n`. `replica` makes the services of each from its system and its disk, now and after each
-    /// crash.
+    /// Starts the replicas 1 to `n`. `replica` creates a replica's services from its system and its disk, at the start
+    /// and at each restart.
     ///
     /// # Errors
     ///
@@ -51,11 +51,13 @@ impl Cluster {
     ) -> Result<Self, SystemError> {
         // The runtime draws its jitter from this generator.
         fastrand::seed(seed);
+        lockstep::set_seed(seed);
         let disks = (0..u64::from(n)).map(|at| SimulatedDisk::new(seed ^ (at << 48)));
         let disks: Arc<Vec<_>> = Arc::new(disks.collect());
         let opened = Arc::clone(&disks);
-        let systems = testing::systems_with(
+        let systems = testing::systems_on(
             n,
+            lockstep::start_process,
             |_, builder| builder.manager(|manager| manager.backoff(backoff())),
             move |system| replica(system, disk(&opened, system.id()).open()),
         );
@@ -65,42 +67,38 @@ impl Cluster {
         })
     }
 
-    /// The systems, and the network between them.
+    /// Returns the systems, through which a test can cut and delay links.
     pub fn systems(&self) -> &Systems {
         &self.systems
     }
 
-    /// The manager of a client, which is on the network under the id that [`client_id`](Self::client_id) tells.
+    /// Creates the manager of a client. Its id on the network is [`client_id(number)`](Self::client_id).
     ///
     /// # Errors
     ///
-    /// Those of [`ManagerBuilder::connect_lazy`](gorums_runtime::ManagerBuilder::connect_lazy).
+    /// See [`ManagerBuilder::connect_lazy`](gorums_runtime::ManagerBuilder::connect_lazy).
     pub async fn client(&self, number: u32) -> Result<Manager, ManagerError> {
         let manager = self.systems.client(Self::client_id(number));
         manager.backoff(backoff()).connect_lazy().await
     }
 
-    /// The id by which the links of a client are cut and slowed.
+    /// Returns the id that identifies a client when links are cut or delayed.
     pub fn client_id(number: u32) -> NodeId {
-        NodeId::new(CLIENTS + number)
+        NodeId::new(CLIENT_ID_OFFSET + number)
     }
 
-    /// The number of a client, unless the id is that of a replica.
-    pub(super) fn client_number(id: NodeId) -> Option<u32> {
-        id.get().checked_sub(CLIENTS)
-    }
-
-    /// Kills a replica. Of what it was writing to its disk, some is there and the rest is lost.
+    /// Crashes a replica. A random prefix of its pending commits survives. Within [`simulate`](crate::simulate), all
+    /// its handlers and tasks end as well; on any other runtime they continue, without network or disk.
     pub fn kill(&self, id: NodeId) {
         self.systems.kill(id);
         disk(&self.disks, id).crash();
     }
 
-    /// Starts a replica again from its disk.
+    /// Restarts a replica from its disk.
     ///
     /// # Errors
     ///
-    /// Those of [`Systems::start`].
+    /// See [`Systems::start`].
     pub async fn restart(&self, id: NodeId) -> Result<(), SystemError> {
         self.systems.start(id).await
     }

@@ -1,0 +1,167 @@
+//! [`simulate`], which runs a test and the replicas of its [`Cluster`](crate::Cluster) in lockstep.
+
+use std::cell::RefCell;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Poll, Waker};
+use std::time::Duration;
+
+use gorums_runtime::NodeId;
+use tokio::runtime::Handle;
+use tokio::time::Instant;
+
+use crate::executor::{Clock, Executor, Executors, MainFuture, capture};
+use crate::host::Host;
+use crate::seeds::Failure;
+use crate::watchdog::Watchdog;
+
+const TICK: Duration = Duration::from_millis(1);
+
+/// Keeps the clock running if replicas exchange messages endlessly over links without delay.
+const MAX_STEPS_PER_TICK: u32 = 100;
+
+const EXPECTED_PROCESSES: usize = 16;
+
+thread_local! {
+    static SPAWNER: RefCell<Option<Spawner>> = const { RefCell::new(None) };
+}
+
+/// The part of [`simulate`] that a cluster reaches from inside the test.
+struct Spawner {
+    executors: Executors,
+    start: Instant,
+    seed: u64,
+    started: Vec<Process>,
+    waker: Waker,
+}
+
+struct Process {
+    host: Host,
+    executor: Executor,
+    /// Shared with the cluster until the replica is killed.
+    handle: Arc<Handle>,
+}
+
+/// Runs a test on the current thread in simulated time, so that sleeps and timeouts do not wait in real time.
+///
+/// # Errors
+///
+/// If the test fails, a replica of a [`Cluster`](crate::Cluster) panics, or a tokio runtime cannot be created.
+pub fn simulate<T>(simulation: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    let mut output = None;
+    run(Box::pin(async { output = Some(simulation.await) }))?;
+    output.expect("the test ran to completion")
+}
+
+/// Sets the seed that is reported if the test hangs.
+pub(crate) fn set_seed(seed: u64) {
+    with_spawner(|spawner| spawner.seed = seed);
+}
+
+/// Starts a process that lives as long as the returned handle. Returns `None` outside [`simulate`].
+pub(crate) fn start_process(id: NodeId) -> Option<Arc<Handle>> {
+    with_spawner(|spawner| {
+        let executor = spawner
+            .executors
+            .start(Clock::default(), spawner.start.elapsed());
+        let executor = executor.expect("a runtime without I/O needs no resources of the OS");
+        let handle = Arc::new(executor.handle().clone());
+        spawner.started.push(Process {
+            host: Host::Replica(id.get()),
+            executor,
+            handle: Arc::clone(&handle),
+        });
+        spawner.waker.wake_by_ref();
+        handle
+    })
+}
+
+fn with_spawner<T>(action: impl FnOnce(&mut Spawner) -> T) -> Option<T> {
+    SPAWNER.with_borrow_mut(|spawner| spawner.as_mut().map(action))
+}
+
+/// The running replicas. Dropping them also removes the spawner, even if the test panics.
+struct Processes(Vec<Process>);
+
+impl Drop for Processes {
+    fn drop(&mut self) {
+        let started = SPAWNER
+            .take()
+            .into_iter()
+            .flat_map(|spawner| spawner.started);
+        for process in self.0.drain(..).chain(started) {
+            process.executor.kill();
+        }
+    }
+}
+
+fn run(mut test: Pin<Box<dyn Future<Output = ()> + '_>>) -> Result<(), Failure> {
+    let executors = Executors::with_capacity(EXPECTED_PROCESSES)?;
+    let main = executors.start_with_io()?;
+    let (start, waker) = main.block_on(poll_fn(|cx| {
+        Poll::Ready((Instant::now(), cx.waker().clone()))
+    }));
+    SPAWNER.set(Some(Spawner {
+        executors,
+        start,
+        seed: 0,
+        started: Vec::new(),
+        waker,
+    }));
+    let mut processes = Processes(Vec::new());
+
+    // Until there is a second process, tokio can skip from timer to timer.
+    let cluster_seed = main.block_on(poll_fn(|cx| {
+        let seed = with_spawner(|spawner| (!spawner.started.is_empty()).then_some(spawner.seed));
+        match seed.flatten() {
+            Some(seed) => Poll::Ready(Some(seed)),
+            None => test.as_mut().poll(cx).map(|()| None),
+        }
+    }));
+    let Some(seed) = cluster_seed else {
+        return Ok(());
+    };
+    let mut test = MainFuture::new(test);
+    let result = processes.run(&main, &mut test, &Watchdog::exit_on_hang(seed));
+    main.block_on(async { drop(test) });
+    result
+}
+
+impl Processes {
+    fn run(
+        &mut self,
+        main: &Executor,
+        test: &mut MainFuture<'_, ()>,
+        watchdog: &Watchdog,
+    ) -> Result<(), Failure> {
+        let mut now = main.local_now();
+        loop {
+            for step in 0..MAX_STEPS_PER_TICK {
+                watchdog.feed();
+                main.step_with(now, &mut || test.poll());
+                if test.output.is_some() {
+                    return Ok(());
+                }
+                with_spawner(|spawner| self.0.append(&mut spawner.started));
+                for killed in self
+                    .0
+                    .extract_if(.., |process| Arc::strong_count(&process.handle) == 1)
+                {
+                    killed.executor.kill();
+                }
+                // The test may have advanced the clock itself.
+                now = main.local_now();
+                for process in &self.0 {
+                    if step == 0 || process.executor.is_woken() {
+                        capture(process.host, || process.executor.step(now))?;
+                    }
+                }
+                if !main.is_woken() && !test.is_woken() {
+                    break;
+                }
+            }
+            now += TICK;
+        }
+    }
+}

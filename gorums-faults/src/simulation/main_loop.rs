@@ -1,0 +1,222 @@
+//! The main loop of a run.
+
+use std::rc::Rc;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::LocalBoxFuture;
+use gorums_runtime::Manager;
+use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor};
+use gorums_runtime::tonic::Status;
+use tokio::sync::Notify;
+
+use super::injector::Injector;
+use super::network::{MIN_LATENCY, whole_millis};
+use super::plan::Plan;
+use super::socket;
+use super::world::{MakeReplica, World};
+use crate::executor::{Clock, Executor, MainFuture, capture};
+use crate::host::Host;
+use crate::pacer::Pacer;
+use crate::seeds::Failure;
+use crate::sync::lock;
+use crate::trace::{Event, Trace};
+use crate::watchdog::Watchdog;
+use crate::workload::Environment;
+
+/// tokio does not reveal when its next timer is due, so idle processes are stepped at regular ticks.
+const TICKS_PER_SCALE: u32 = 50;
+
+/// How long the faults wait for the first call, whose timeout sets the time scale.
+const MAX_WAIT_FOR_CALL: Duration = Duration::from_millis(50);
+
+/// Runs the clients that `workload` starts against the replicas, under the faults of `plan`.
+pub(super) fn run<'a>(
+    plan: &'a Plan,
+    make_replica: &MakeReplica,
+    trace: &'a Trace,
+    workload: &dyn Fn(Environment<'a>) -> LocalBoxFuture<'a, Result<(), Failure>>,
+) -> Result<(), Failure> {
+    let watchdog = Watchdog::exit_on_hang(plan.seed);
+    // The runtime draws its jitter from this generator, and so may the code under test.
+    fastrand::seed(plan.seed);
+    let mut world = World::new(plan, make_replica, trace)?;
+    let clock = Clock::new(plan.settings.max_offset / 2, 0.0);
+    let executor = world.executors.start(clock, Duration::ZERO)?;
+    let shared = Rc::new(Shared {
+        pacer: Rc::new(Pacer::new(plan.pace, plan.time_scale(None))),
+        calls: CallProbe::default(),
+        healed: Notify::new(),
+    });
+    let managers = (1..=plan.settings.clients).map(|number| {
+        let manager = socket::attach(&world.network, Host::Client(number), Manager::builder());
+        let manager = socket::members(plan.settings.replicas)
+            .fold(manager, |manager, (id, address)| manager.node(id, address));
+        executor.block_on(manager.intercept(shared.calls.clone()).connect_lazy())
+    });
+    let for_faults = Rc::clone(&shared);
+    let clients = MainFuture::new(workload(Environment {
+        seed: !plan.seed,
+        managers: managers.collect::<Result<_, _>>()?,
+        faults: async move {
+            for_faults.healed.notified().await;
+            Ok(plan.recovery(for_faults.calls.max_timeout()))
+        }
+        .boxed_local(),
+        pacer: Some(Rc::clone(&shared.pacer)),
+        idle_clients: &plan.idle_clients,
+    }));
+    let mut main_loop = MainLoop {
+        plan,
+        shared: &shared,
+        phase: Phase::Starting,
+        executor,
+        clients,
+    };
+    let result = main_loop.run(&mut world, &watchdog);
+    let MainLoop {
+        executor, clients, ..
+    } = main_loop;
+    executor.block_on(async { drop(clients) });
+    executor.kill();
+    result
+}
+
+/// The state that the loop shares with the clients.
+struct Shared {
+    pacer: Rc<Pacer>,
+    calls: CallProbe,
+    healed: Notify,
+}
+
+enum Phase<'a> {
+    Starting,
+    Faults(Injector<'a>),
+    Recovery,
+}
+
+struct MainLoop<'a> {
+    plan: &'a Plan,
+    shared: &'a Shared,
+    phase: Phase<'a>,
+    /// Runs all clients.
+    executor: Executor,
+    clients: MainFuture<'a, Result<(), Failure>>,
+}
+
+impl MainLoop<'_> {
+    fn run(&mut self, world: &mut World<'_>, watchdog: &Watchdog) -> Result<(), Failure> {
+        for id in world.replicas() {
+            world.start(id)?;
+        }
+        let mut next_tick = Duration::ZERO;
+        loop {
+            watchdog.feed();
+            self.update_faults(world)?;
+            let is_tick = world.now >= next_tick;
+            if is_tick {
+                next_tick = world.now + self.tick();
+            }
+            self.step(world, is_tick)?;
+            if let Some(result) = self.clients.output.take() {
+                return result;
+            }
+            let next = self.next_event(world).min(next_tick);
+            world.advance_to(next.max(world.now + MIN_LATENCY));
+        }
+    }
+
+    fn tick(&self) -> Duration {
+        let scale = match self.phase {
+            Phase::Starting => return MIN_LATENCY,
+            Phase::Faults(_) => self.shared.pacer.time_scale.get(),
+            // Late timers must not be the reason why the system does not recover.
+            Phase::Recovery => self.plan.time_scale(Some(Duration::ZERO)) / 2,
+        };
+        whole_millis(scale / TICKS_PER_SCALE)
+    }
+
+    fn update_faults(&mut self, world: &mut World<'_>) -> Result<(), Failure> {
+        if matches!(self.phase, Phase::Starting)
+            && (self.shared.calls.has_seen_call() || world.now >= MAX_WAIT_FOR_CALL)
+        {
+            let scale = self.plan.time_scale(self.shared.calls.max_timeout());
+            self.shared.pacer.time_scale.set(scale);
+            self.phase = Phase::Faults(Injector::new(self.plan, &self.shared.pacer, world.now));
+        }
+        let Phase::Faults(injector) = &mut self.phase else {
+            return Ok(());
+        };
+        injector.run_agenda(world)?;
+        if world.now >= injector.end {
+            world
+                .trace
+                .detail(|| Event::Note("all faults have healed".to_owned()));
+            lock(&world.network).speed_up();
+            for machine in &world.machines {
+                machine.disk.speed_up();
+            }
+            self.shared.healed.notify_one();
+            self.phase = Phase::Recovery;
+        }
+        Ok(())
+    }
+
+    /// Steps the processes that have work, or all processes at a tick.
+    fn step(&mut self, world: &mut World<'_>, is_tick: bool) -> Result<(), Failure> {
+        for id in world.replicas() {
+            if is_tick || world.machine(id).has_work() {
+                let actions = world.step(id)?;
+                if let Phase::Faults(injector) = &mut self.phase {
+                    injector.react(id, &actions, world);
+                }
+            }
+        }
+        if is_tick || self.clients_have_work() {
+            capture("a client", || {
+                self.executor
+                    .step_with(world.now, &mut || self.clients.poll())
+            })?;
+            lock(&world.network).flush(world.trace);
+        }
+        Ok(())
+    }
+
+    fn clients_have_work(&self) -> bool {
+        self.clients.is_woken() || self.executor.is_woken()
+    }
+
+    fn next_event(&self, world: &World<'_>) -> Duration {
+        if self.clients_have_work() || world.machines.iter().any(|machine| machine.has_work()) {
+            return world.now;
+        }
+        let arrival = lock(&world.network).next_arrival;
+        match &self.phase {
+            Phase::Faults(injector) => arrival.min(injector.next_time()),
+            _ => arrival,
+        }
+    }
+}
+
+/// Records the longest timeout of the clients' calls, or zero if the calls have none.
+#[derive(Clone, Default)]
+struct CallProbe(Arc<Mutex<Option<Duration>>>);
+
+impl CallProbe {
+    fn has_seen_call(&self) -> bool {
+        lock(&self.0).is_some()
+    }
+
+    fn max_timeout(&self) -> Option<Duration> {
+        lock(&self.0).filter(|timeout| !timeout.is_zero())
+    }
+}
+
+impl ClientInterceptor for CallProbe {
+    fn start(&self, call: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
+        let mut max = lock(&self.0);
+        *max = (*max).max(Some(call.remaining().unwrap_or_default()));
+        Ok(None)
+    }
+}

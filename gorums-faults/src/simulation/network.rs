@@ -1,0 +1,395 @@
+//! The network between simulated processes.
+//!
+//! Unlike `gorums_runtime::testing::Link`, it has no tasks or timers, because its hosts do not share a runtime or a clock.
+//! The simulator moves the data between steps, and so sees each message. HTTP/2 flow control bounds the buffers.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::task::Waker;
+use std::time::Duration;
+use std::{io, mem};
+
+use fastrand::Rng;
+use tokio::sync::mpsc;
+
+use super::schedule::Trigger;
+use crate::host::Host;
+use crate::trace::{Event, Tap, Trace};
+
+/// Time always passes between a send and its arrival, so an endless exchange of messages cannot stop the clock.
+pub(super) const MIN_LATENCY: Duration = Duration::from_millis(1);
+
+/// A sender and a receiver.
+pub(super) type Route = (Host, Host);
+
+/// The index of one end of a connection: even for the end that connected, and the next odd number for its peer.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct EndId(usize);
+
+impl EndId {
+    fn peer(self) -> Self {
+        Self(self.0 ^ 1)
+    }
+
+    fn is_dialer(self) -> bool {
+        self.0 & 1 == 0
+    }
+}
+
+/// One end of a connection.
+pub(super) struct End {
+    route: Route,
+    /// The data written during the current step.
+    unsent: Vec<u8>,
+    in_flight: VecDeque<Segment>,
+    tap: Tap,
+    is_shut_down: bool,
+    pub(super) received: VecDeque<u8>,
+    pub(super) received_fin: bool,
+    pub(super) is_reset: bool,
+    pub(super) reader: Option<Waker>,
+}
+
+impl End {
+    fn wake(&mut self) {
+        if let Some(reader) = self.reader.take() {
+            reader.wake();
+        }
+    }
+}
+
+struct Segment {
+    sent: Duration,
+    arrival: Duration,
+    payload: Payload,
+}
+
+enum Payload {
+    /// Bytes, and the trace indices of the messages that they complete.
+    Data(Vec<u8>, Vec<usize>),
+    Fin,
+    Reset,
+}
+
+/// A fault on some routes.
+pub(super) struct Rule {
+    pub(super) routes: BTreeSet<Route>,
+    pub(super) effect: Effect,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Effect {
+    /// Holds back the data that is sent at or after this time.
+    Hold(Duration),
+    /// Resets and refuses connections.
+    Reject,
+    /// Delays all replies to some calls, which stalls the caller between two phases while others overtake it. With
+    /// independent delays, a quorum of replies would rarely be late.
+    DelayReplies {
+        percent: u8,
+        max: Duration,
+    },
+    /// Loses messages in the only way that TCP can: together with their connection.
+    Drop {
+        percent: u8,
+        only_requests: bool,
+    },
+    Delay {
+        percent: u8,
+        max: Duration,
+    },
+}
+
+/// Each route has its own generator, so that removing a fault disturbs the rest of the run less.
+struct Path {
+    latency: Duration,
+    rng: Rng,
+}
+
+pub(super) struct Network {
+    now: Duration,
+    paths: BTreeMap<Route, Path>,
+    /// Keyed by episode.
+    rules: BTreeMap<usize, Rule>,
+    listeners: BTreeMap<Host, mpsc::UnboundedSender<EndId>>,
+    /// For each caller, the time of its latest request, and the earliest arrival of replies to it.
+    callers: BTreeMap<Host, (Duration, Duration)>,
+    ends: Vec<End>,
+    /// The ends that were written to or shut down during the current step.
+    written: Vec<EndId>,
+    /// The ends with segments in flight.
+    sending: Vec<EndId>,
+    /// No segment arrives before this time.
+    pub(super) next_arrival: Duration,
+}
+
+impl Network {
+    pub(super) fn new(hosts: &[Host], max_latency: Duration, rng: &mut Rng) -> Self {
+        let paths = routes(hosts, hosts).map(|route| {
+            let latency = max_latency.mul_f64(rng.f64().powi(2));
+            (
+                route,
+                Path {
+                    latency,
+                    rng: rng.fork(),
+                },
+            )
+        });
+        Self {
+            now: Duration::ZERO,
+            paths: paths.collect(),
+            rules: BTreeMap::new(),
+            listeners: BTreeMap::new(),
+            callers: BTreeMap::new(),
+            ends: Vec::new(),
+            written: Vec::new(),
+            sending: Vec::new(),
+            next_arrival: Duration::MAX,
+        }
+    }
+
+    pub(super) fn end(&mut self, id: EndId) -> &mut End {
+        &mut self.ends[id.0]
+    }
+
+    pub(super) fn listen(&mut self, host: Host) -> mpsc::UnboundedReceiver<EndId> {
+        let (listener, incoming) = mpsc::unbounded_channel();
+        self.listeners.insert(host, listener);
+        incoming
+    }
+
+    pub(super) fn connect(&mut self, from: Host, to: Host) -> io::Result<EndId> {
+        let id = EndId(self.ends.len());
+        let is_rejected = effects(&self.rules, (from, to)).any(|effect| effect == Effect::Reject);
+        if is_rejected
+            || self
+                .listeners
+                .get(&to)
+                .is_none_or(|listener| listener.send(id.peer()).is_err())
+        {
+            return Err(io::ErrorKind::ConnectionRefused.into());
+        }
+        for (id, route) in [(id, (from, to)), (id.peer(), (to, from))] {
+            self.ends.push(End {
+                route,
+                unsent: Vec::new(),
+                in_flight: VecDeque::new(),
+                tap: Tap::new(id.is_dialer()),
+                is_shut_down: false,
+                received: VecDeque::new(),
+                received_fin: false,
+                is_reset: false,
+                reader: None,
+            });
+        }
+        Ok(id)
+    }
+
+    pub(super) fn write(&mut self, id: EndId, bytes: &[u8]) -> io::Result<()> {
+        let end = &mut self.ends[id.0];
+        if end.is_reset || end.is_shut_down {
+            return Err(io::ErrorKind::BrokenPipe.into());
+        }
+        end.unsent.extend_from_slice(bytes);
+        self.written.push(id);
+        Ok(())
+    }
+
+    pub(super) fn shut_down(&mut self, id: EndId) {
+        let end = &mut self.ends[id.0];
+        if !end.is_reset && !mem::replace(&mut end.is_shut_down, true) {
+            self.written.push(id);
+        }
+    }
+
+    /// Sends the data of the step that just ended. Returns a trigger for each connection on which it sent messages.
+    pub(super) fn flush(&mut self, trace: &Trace) -> Vec<Trigger> {
+        let mut triggers = Vec::new();
+        self.written.sort_unstable();
+        self.written.dedup();
+        while let Some(id) = self.written.pop() {
+            let end = &mut self.ends[id.0];
+            let bytes = mem::take(&mut end.unsent);
+            let (has_data, messages) = end.tap.scan(&bytes, end.route, trace);
+            if has_data {
+                triggers.push(if id.is_dialer() {
+                    Trigger::Request
+                } else {
+                    Trigger::Reply
+                });
+            }
+            if has_data && self.draw_drop(id) {
+                self.reset_end(id);
+                continue;
+            }
+            self.send(id, Payload::Data(bytes, messages), has_data);
+            if self.ends[id.0].is_shut_down {
+                self.send(id, Payload::Fin, false);
+            }
+        }
+        triggers
+    }
+
+    fn draw_drop(&mut self, id: EndId) -> bool {
+        let route = self.end(id).route;
+        let path = self.paths.get_mut(&route).expect("every route has a path");
+        let applies = |only_requests: bool| id.is_dialer() || !only_requests;
+        let mut chance = |percent| path.rng.u8(..100) < percent;
+        effects(&self.rules, route).any(
+            |effect| matches!(effect, Effect::Drop { percent, only_requests } if applies(only_requests) && chance(percent)),
+        )
+    }
+
+    fn send(&mut self, id: EndId, payload: Payload, may_delay: bool) {
+        let end = &mut self.ends[id.0];
+        let path = self
+            .paths
+            .get_mut(&end.route)
+            .expect("every route has a path");
+        let mut delay = path.latency.mul_f64(0.5 + path.rng.f64());
+        let caller = if id.is_dialer() {
+            end.route.0
+        } else {
+            end.route.1
+        };
+        let (last_request, replies_from) = self.callers.entry(caller).or_default();
+        let is_new_call =
+            may_delay && id.is_dialer() && mem::replace(last_request, self.now) < self.now;
+        for effect in effects(&self.rules, end.route).filter(|_| may_delay) {
+            match effect {
+                Effect::Delay { percent, max } if path.rng.u8(..100) < percent => {
+                    delay += max.mul_f64(path.rng.f64())
+                }
+                Effect::DelayReplies { percent, max }
+                    if is_new_call && path.rng.u8(..100) < percent =>
+                {
+                    *replies_from = self.now + max.mul_f64(path.rng.f64());
+                }
+                Effect::DelayReplies { .. } if !id.is_dialer() => {
+                    delay += replies_from.saturating_sub(self.now)
+                }
+                _ => {}
+            }
+        }
+        let mut arrival = self.now + MIN_LATENCY + whole_millis(delay);
+        if let (Some(last), Payload::Reset) = (end.in_flight.back(), &payload) {
+            // Gives the receiver a step in which to handle the data.
+            arrival = arrival.max(last.arrival + MIN_LATENCY);
+        }
+        end.in_flight.push_back(Segment {
+            sent: self.now,
+            arrival,
+            payload,
+        });
+        if !self.sending.contains(&id) {
+            self.sending.push(id);
+        }
+        self.next_arrival = self.next_arrival.min(arrival);
+    }
+
+    /// Advances the time, and delivers the segments that have arrived.
+    pub(super) fn deliver(&mut self, now: Duration, trace: &Trace) {
+        self.now = now;
+        if now < self.next_arrival {
+            return;
+        }
+        self.next_arrival = Duration::MAX;
+        for id in mem::take(&mut self.sending) {
+            while let Some(segment) = self.pop_arrived(id) {
+                let peer = self.end(id.peer());
+                match segment.payload {
+                    _ if peer.is_reset => continue,
+                    Payload::Data(bytes, messages) => {
+                        peer.received.extend(&bytes);
+                        for send in messages {
+                            trace.detail(|| Event::Arrive { send });
+                        }
+                    }
+                    Payload::Fin => peer.received_fin = true,
+                    Payload::Reset => peer.is_reset = true,
+                }
+                peer.wake();
+            }
+            if !self.ends[id.0].in_flight.is_empty() {
+                self.sending.push(id);
+            }
+        }
+    }
+
+    fn pop_arrived(&mut self, id: EndId) -> Option<Segment> {
+        let end = &mut self.ends[id.0];
+        let segment = end.in_flight.front()?;
+        if segment.arrival > self.now {
+            self.next_arrival = self.next_arrival.min(segment.arrival);
+            return None;
+        }
+        let holds = |effect| matches!(effect, Effect::Hold(since) if segment.sent >= since);
+        if effects(&self.rules, end.route).any(holds) {
+            return None;
+        }
+        end.in_flight.pop_front()
+    }
+
+    pub(super) fn add_rule(&mut self, episode: usize, rule: Rule, rng: &mut Rng) {
+        if rule.effect == Effect::Reject {
+            self.reset(|route| rule.routes.contains(&route), rng);
+        }
+        self.rules.insert(episode, rule);
+    }
+
+    pub(super) fn remove_rule(&mut self, episode: usize) {
+        self.rules.remove(&episode);
+        self.next_arrival = self.now;
+    }
+
+    /// Makes all routes fast, so that a slow network cannot be the reason why the system does not recover.
+    pub(super) fn speed_up(&mut self) {
+        for path in self.paths.values_mut() {
+            path.latency = path.latency.min(2 * MIN_LATENCY);
+        }
+    }
+
+    pub(super) fn disconnect(&mut self, host: Host, rng: &mut Rng) {
+        self.listeners.remove(&host);
+        self.reset(|(from, _)| from == host, rng);
+    }
+
+    /// Resets the sending ends of some routes. Each peer receives a prefix of the data in flight, and then the reset.
+    pub(super) fn reset(&mut self, is_affected: impl Fn(Route) -> bool, rng: &mut Rng) {
+        let loses_data = rng.bool();
+        for id in (0..self.ends.len()).map(EndId) {
+            let end = self.end(id);
+            if end.is_reset || !is_affected(end.route) {
+                continue;
+            }
+            if loses_data {
+                end.in_flight.truncate(rng.usize(..=end.in_flight.len()));
+            }
+            self.reset_end(id);
+        }
+    }
+
+    fn reset_end(&mut self, id: EndId) {
+        self.end(id).is_reset = true;
+        self.end(id).wake();
+        self.send(id, Payload::Reset, false);
+    }
+}
+
+fn effects(rules: &BTreeMap<usize, Rule>, route: Route) -> impl Iterator<Item = Effect> {
+    rules
+        .values()
+        .filter(move |rule| rule.routes.contains(&route))
+        .map(|rule| rule.effect)
+}
+
+/// Returns the routes from each of `senders` to each of `receivers`.
+pub(super) fn routes(senders: &[Host], receivers: &[Host]) -> impl Iterator<Item = Route> {
+    senders
+        .iter()
+        .flat_map(move |from| receivers.iter().map(move |to| (*from, *to)))
+}
+
+/// Rounds down to the resolution of simulated time.
+pub(super) fn whole_millis(duration: Duration) -> Duration {
+    Duration::from_millis(duration.as_millis() as u64)
+}

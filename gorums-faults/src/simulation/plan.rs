@@ -1,0 +1,162 @@
+//! The random choices of a run: speeds, clocks, the time scale and the faults.
+
+use std::time::Duration;
+
+use fastrand::Rng;
+
+use super::schedule::{Episode, Profile, pick};
+use crate::disk;
+use crate::executor::Clock;
+use crate::fault::Fault;
+use crate::pacer::Pace;
+
+/// The default length of the fault phase, in time scales.
+const UNREST_SCALES: f64 = 10.0;
+
+/// The bounds of a time scale that follows the clients' timeouts.
+const MIN_SCALE: Duration = Duration::from_millis(200);
+const MAX_SCALE: Duration = Duration::from_secs(5);
+
+/// Assumed if the clients' calls have no timeout.
+const DEFAULT_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The user's settings.
+#[derive(Clone, Debug)]
+pub(super) struct Settings {
+    pub(super) replicas: u32,
+    pub(super) clients: u32,
+    pub(super) faults: Vec<Fault>,
+    pub(super) time_scale: Option<Duration>,
+    pub(super) unrest: Option<Duration>,
+    pub(super) recovery: Option<Duration>,
+    pub(super) max_drift: f64,
+    pub(super) max_offset: Duration,
+}
+
+impl Settings {
+    pub(super) fn new(replicas: u32, clients: u32) -> Self {
+        use Fault::{Crash, Delay, DiskStall, Partition, Pause, PowerFailure, Reset};
+        Self {
+            replicas,
+            clients,
+            faults: vec![
+                Crash,
+                PowerFailure,
+                Pause,
+                Partition,
+                Delay,
+                Reset,
+                DiskStall,
+            ],
+            time_scale: None,
+            unrest: None,
+            recovery: None,
+            max_drift: 0.0,
+            max_offset: Duration::ZERO,
+        }
+    }
+}
+
+/// Everything that a seed chooses before the run starts.
+#[derive(Clone, Debug)]
+pub(super) struct Plan {
+    pub(super) seed: u64,
+    pub(super) settings: Settings,
+    pub(super) max_latency: Duration,
+    pub(super) max_commit_time: Duration,
+    pub(super) clocks: Vec<Clock>,
+    pub(super) pace: Pace,
+    /// The time scale as a multiple of the protocol's timeout.
+    pub(super) scale_factor: f64,
+    /// Ordered by start.
+    pub(super) episodes: Vec<Episode>,
+    /// The clients that shrinking has removed.
+    pub(super) idle_clients: Vec<u32>,
+}
+
+impl Plan {
+    pub(super) fn draw(settings: &Settings, seed: u64) -> Self {
+        let rng = &mut Rng::with_seed(seed).fork();
+        let profile = pick(rng, &[Profile::Races, Profile::Outages, Profile::Mixed]);
+        // A call's timeout may be far longer than the protocol's own timeouts, so many seeds use the minimum instead.
+        let scale_factors: &[f64] = match profile {
+            _ if settings.time_scale.is_some() => &[0.5, 1.0, 1.0, 2.0],
+            Profile::Races => &[0.0],
+            Profile::Outages => &[0.0, 0.25, 0.5, 1.0, 2.0, 4.0],
+            Profile::Mixed => &[0.0, 0.0, 0.25, 1.0],
+        };
+        let max_latency = Duration::from_millis(pick(rng, &[1, 1, 3, 3, 8, 20]));
+        let mut plan = Self {
+            seed,
+            settings: settings.clone(),
+            max_latency,
+            max_commit_time: disk::draw_max_commit_time(rng),
+            clocks: (0..settings.replicas)
+                .map(|_| draw_clock(settings, rng))
+                .collect(),
+            pace: Pace {
+                max_pause: pick(rng, &[0.15, 0.3, 0.6]),
+                jitter: 2 * max_latency,
+                in_bursts: rng.bool(),
+                reacts_to_faults: rng.u8(..4) > 0,
+            },
+            scale_factor: pick(rng, scale_factors),
+            episodes: Vec::new(),
+            idle_clients: Vec::new(),
+        };
+        // The timeout is not known yet, so plan for the smallest time scale. Episodes after the end never start.
+        let min_scale = plan.time_scale(Some(Duration::ZERO));
+        let horizon = plan.unrest(min_scale).div_duration_f64(min_scale);
+        plan.episodes = profile.draw(&settings.faults, settings.replicas, horizon, rng);
+        plan
+    }
+
+    /// Returns the time scale, given the timeout of the clients' calls.
+    pub(super) fn time_scale(&self, timeout: Option<Duration>) -> Duration {
+        if let Some(scale) = self.settings.time_scale {
+            return scale.mul_f64(self.scale_factor);
+        }
+        let timeout = timeout.unwrap_or(DEFAULT_TIMEOUT).min(MAX_SCALE);
+        // A fault phase of a fixed length must still have room for several faults.
+        let max = self
+            .settings
+            .unrest
+            .map_or(MAX_SCALE, |unrest| MAX_SCALE.min(unrest / 5));
+        timeout.mul_f64(self.scale_factor).min(max).max(MIN_SCALE)
+    }
+
+    pub(super) fn unrest(&self, scale: Duration) -> Duration {
+        self.settings.unrest.unwrap_or(scale.mul_f64(UNREST_SCALES))
+    }
+
+    pub(super) fn recovery(&self, timeout: Option<Duration>) -> Duration {
+        let timeout = timeout.unwrap_or_default().min(MAX_SCALE);
+        let longest = timeout.max(self.settings.time_scale.unwrap_or_default());
+        self.settings
+            .recovery
+            .unwrap_or(Duration::from_secs(10).max(longest * 20))
+    }
+
+    /// Describes the clocks that differ from the clients' clock.
+    pub(super) fn clock_faults(&self) -> Vec<String> {
+        let clocks = (1..).zip(&self.clocks).filter_map(|(id, clock)| {
+            let offset = clock.local(Duration::ZERO).as_secs_f64() - self.settings.max_offset.as_secs_f64() / 2.0;
+            let (millis, percent) = (offset * 1e3, clock.drift * 1e2);
+            (millis != 0.0 || percent != 0.0).then(|| {
+                format!(
+                    "The clock of replica {id} starts with offset {millis:+.0} ms and drift {percent:+.1}%."
+                )
+            })
+        });
+        clocks.collect()
+    }
+}
+
+/// Draws a clock, usually at one of the bounds, where bugs are most likely to show.
+fn draw_clock(settings: &Settings, rng: &mut Rng) -> Clock {
+    let mut fraction = || (5.0 * rng.f64() - 2.0).clamp(0.0, 1.0);
+    Clock::new(
+        settings.max_offset.mul_f64(fraction()),
+        2.0 * settings.max_drift * fraction() - settings.max_drift,
+    )
+}

@@ -1,0 +1,198 @@
+//! Draws the faults of a run.
+//!
+//! Each seed enables a subset of the fault kinds, and gives each kind its own frequency, duration and aim. Runs that differ
+//! this much find more bugs than runs with the same mix (Groce et al., "Swarm Testing", ISSTA 2012). All times in this
+//! module are multiples of the time scale.
+
+use fastrand::Rng;
+
+use crate::fault::Fault;
+
+/// The duration of a fault that lasts for the whole fault phase.
+const THROUGHOUT: f64 = f64::INFINITY;
+
+/// An action of a replica that a fault can wait for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Trigger {
+    Request,
+    Reply,
+    CommitStart,
+    CommitEnd,
+    /// The replica sends a message while a commit is pending, so the message may reveal state that is not durable.
+    SendDuringCommit,
+}
+
+/// The replica that a fault hits.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Target {
+    Replica(u32),
+    /// The replica that has recently sent the most messages, which is usually the leader.
+    Busiest,
+    /// The first replica that meets the trigger.
+    Any,
+}
+
+/// A fault together with its repair, so that shrinking can remove any episode on its own.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Episode {
+    pub(super) fault: Fault,
+    pub(super) start: f64,
+    pub(super) duration: f64,
+    pub(super) trigger: Option<Trigger>,
+    pub(super) target: Target,
+    /// Determines the details, such as the shape of a partition.
+    pub(super) seed: u64,
+}
+
+/// A bias towards faults that work well together. Independent choices would rarely combine them.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Profile {
+    /// Many brief faults, which interleave concurrent operations and leave them on bare quorums.
+    Races,
+    /// Faults that outlast timeouts, which cause elections and expire leases.
+    Outages,
+    Mixed,
+}
+
+impl Profile {
+    /// Returns the probability that a seed enables `fault`, and the typical durations from which it picks one.
+    fn odds(self, fault: Fault) -> (f64, &'static [f64]) {
+        match (self, fault) {
+            (Self::Races, Fault::Crash) => (0.7, &[0.0]),
+            (Self::Races, Fault::Delay | Fault::Reset) => (0.75, &[THROUGHOUT]),
+            (Self::Races, Fault::PowerFailure) => (0.2, &[0.0]),
+            (Self::Races, _) => (0.2, &[0.1, 0.2]),
+            (Self::Outages, Fault::Partition) => (0.75, &[1.5, 2.5, 3.0]),
+            (Self::Outages, Fault::Pause) => (0.4, &[1.5, 2.5, 3.0]),
+            (Self::Outages, Fault::Crash) => (0.4, &[0.0, 0.0, 2.0]),
+            (Self::Outages, _) => (0.1, &[1.0]),
+            (Self::Mixed, Fault::Crash) => (0.6, &[0.0, 0.1, 0.5, 2.0]),
+            (Self::Mixed, Fault::PowerFailure) => (0.4, &[0.0, 0.1, 0.5]),
+            (Self::Mixed, Fault::Reset) => (0.3, &[0.0, 1.0]),
+            (Self::Mixed, Fault::Delay) => (0.5, &[0.5, THROUGHOUT]),
+            (Self::Mixed, _) => (0.5, &[0.2, 0.7, 2.0]),
+        }
+    }
+
+    /// Draws episodes of the `allowed` faults for a fault phase of length `horizon`, ordered by their start.
+    pub(super) fn draw(
+        self,
+        allowed: &[Fault],
+        replicas: u32,
+        horizon: f64,
+        rng: &mut Rng,
+    ) -> Vec<Episode> {
+        let mut faults = allowed.to_vec();
+        faults.retain(|fault| rng.f64() < self.odds(*fault).0);
+        if faults.is_empty() {
+            faults.extend(rng.choice(allowed));
+        }
+        let mut kinds: Vec<_> = faults
+            .into_iter()
+            .map(|fault| (fault, pick(rng, self.odds(fault).1)))
+            .collect();
+        // Long faults come first, so that brief ones can be placed inside them.
+        kinds.sort_by(|(_, a), (_, b)| b.total_cmp(a));
+        let lasting = kinds
+            .iter()
+            .filter(|(_, duration)| *duration > 0.0 && duration.is_finite())
+            .count();
+        let mut schedule = Schedule {
+            profile: self,
+            replicas,
+            horizon,
+            share: (0.6 + 0.6 * rng.f64()) / lasting.max(1) as f64,
+            early_bias: if self == Self::Outages {
+                1
+            } else {
+                pick(rng, &[1, 1, 1, 3])
+            },
+            episodes: Vec::new(),
+        };
+        for (fault, duration) in kinds {
+            schedule.add(fault, duration, rng);
+        }
+        schedule
+            .episodes
+            .sort_by(|a, b| a.start.total_cmp(&b.start));
+        schedule.episodes
+    }
+}
+
+struct Schedule {
+    profile: Profile,
+    replicas: u32,
+    horizon: f64,
+    /// The fraction of the run that each kind of fault covers. It leaves the system time to do work.
+    share: f64,
+    /// An exponent that moves faults towards the start, where some protocols make their only decision.
+    early_bias: i32,
+    episodes: Vec<Episode>,
+}
+
+impl Schedule {
+    fn add(&mut self, fault: Fault, typical_duration: f64, rng: &mut Rng) {
+        use Trigger::{CommitEnd, CommitStart, Reply, Request, SendDuringCommit};
+        if typical_duration == THROUGHOUT {
+            return self.episodes.push(Episode {
+                fault,
+                start: 0.0,
+                duration: self.horizon,
+                trigger: None,
+                target: Target::Any,
+                seed: rng.u64(..),
+            });
+        }
+        let max_rate = match (self.profile, fault) {
+            (_, Fault::PowerFailure) => 0.5,
+            (Profile::Races, _) => 4.0,
+            (Profile::Outages, _) => 0.6,
+            (Profile::Mixed, _) => 1.5,
+        };
+        let count = (self.horizon * (self.share / typical_duration).min(max_rate)).ceil();
+        let triggers = [
+            Reply,
+            Reply,
+            Request,
+            SendDuringCommit,
+            SendDuringCommit,
+            CommitStart,
+            CommitEnd,
+        ];
+        let triggers = [(); 2].map(|()| Some(pick(rng, &triggers)).filter(|_| rng.u8(..5) > 0));
+        let victim = Target::Replica(rng.u32(1..=self.replicas));
+        let usual_target = match self.profile {
+            Profile::Outages if typical_duration > 0.0 => Target::Busiest,
+            _ => pick(rng, &[victim, Target::Busiest, Target::Any, Target::Any]),
+        };
+        for slot in 0..count as u32 {
+            let other_target = Target::Replica(rng.u32(1..=self.replicas));
+            let position = (f64::from(slot) + 0.7 * rng.f64()) / count;
+            let start = match rng.choice(&self.episodes).filter(|_| rng.u8(..4) == 0) {
+                // Many bugs need a second fault while the system reacts to the first, or to its repair.
+                Some(first) => {
+                    first.start
+                        + first.duration * (2.0 * rng.f64() - 0.5).clamp(0.0, 1.0)
+                        + 0.2 * rng.f64().powi(2)
+                }
+                None => self.horizon * position.powi(self.early_bias),
+            };
+            self.episodes.push(Episode {
+                fault,
+                start,
+                duration: typical_duration * (0.4 + 1.2 * rng.f64()),
+                trigger: pick(rng, &triggers),
+                target: if rng.u8(..4) == 0 {
+                    other_target
+                } else {
+                    usual_target
+                },
+                seed: rng.u64(..),
+            });
+        }
+    }
+}
+
+pub(super) fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
+    choices[rng.u32(..choices.len() as u32) as usize]
+}

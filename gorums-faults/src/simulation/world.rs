@@ -1,0 +1,231 @@
+//! The machines of a run and the network between them.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use fastrand::Rng;
+use gorums_runtime::errors::SystemError;
+use gorums_runtime::{NodeId, Server, System};
+
+use super::network::Network;
+use super::plan::Plan;
+use super::schedule::Trigger;
+use super::socket::{self, SharedNetwork};
+use crate::disk::{Disk, DiskEvent, SimulatedDisk};
+use crate::executor::{Clock, Executor, Executors, capture};
+use crate::fault::Fault;
+use crate::host::Host;
+use crate::seeds::Failure;
+use crate::sync::lock;
+use crate::trace::{Event, Trace, show_changes};
+
+/// The factor by which each message reduces the weight of earlier messages in [`Machine::load`].
+const LOAD_DECAY: f64 = 0.95;
+
+const MAX_SPARE_EXECUTORS: usize = 128;
+
+pub(super) type MakeReplica = dyn Fn(&System, Disk) -> Server + Send + Sync;
+
+/// The machine of a replica.
+pub(super) struct Machine {
+    pub(super) disk: SimulatedDisk,
+    clock: Clock,
+    process: Option<Executor>,
+    pub(super) is_paused: bool,
+    /// A decaying count of sent messages.
+    pub(super) load: f64,
+}
+
+impl Machine {
+    /// Returns whether the replica is running with a working disk.
+    pub(super) fn is_up(&self) -> bool {
+        self.process.is_some() && self.disk.is_open()
+    }
+
+    /// Returns whether the replica should be stepped before the next tick.
+    pub(super) fn has_work(&self) -> bool {
+        !self.is_paused
+            && self
+                .process
+                .as_ref()
+                .is_some_and(|process| process.is_woken() || self.disk.is_writing())
+    }
+}
+
+pub(super) struct World<'a> {
+    pub(super) now: Duration,
+    /// The replicas, then the clients.
+    pub(super) hosts: Vec<Host>,
+    pub(super) machines: Vec<Machine>,
+    pub(super) network: SharedNetwork,
+    pub(super) executors: Executors,
+    pub(super) trace: &'a Trace,
+    make_replica: &'a MakeReplica,
+}
+
+impl<'a> World<'a> {
+    pub(super) fn new(
+        plan: &Plan,
+        make_replica: &'a MakeReplica,
+        trace: &'a Trace,
+    ) -> Result<Self, Failure> {
+        let mut rng = Rng::with_seed(plan.seed).fork().fork();
+        let replicas = (1..=plan.settings.replicas).map(Host::Replica);
+        let hosts: Vec<_> = replicas
+            .chain((1..=plan.settings.clients).map(Host::Client))
+            .collect();
+        let network = Network::new(&hosts, plan.max_latency, &mut rng);
+        let machines = plan.clocks.iter().map(|&clock| Machine {
+            disk: SimulatedDisk::observed(rng.u64(..), plan.max_commit_time),
+            clock,
+            process: None,
+            is_paused: false,
+            load: 0.0,
+        });
+        let restarts = plan.episodes.iter().map(|episode| match episode.fault {
+            Fault::Crash | Fault::DiskError => 1,
+            Fault::PowerFailure => plan.clocks.len(),
+            _ => 0,
+        });
+        let processes = 1 + plan.clocks.len() + restarts.sum::<usize>().min(MAX_SPARE_EXECUTORS);
+        Ok(Self {
+            now: Duration::ZERO,
+            hosts,
+            machines: machines.collect(),
+            network: Arc::new(Mutex::new(network)),
+            executors: Executors::with_capacity(processes)?,
+            trace,
+            make_replica,
+        })
+    }
+
+    pub(super) fn replicas(&self) -> std::ops::RangeInclusive<u32> {
+        1..=self.machines.len() as u32
+    }
+
+    pub(super) fn machine(&mut self, id: u32) -> &mut Machine {
+        &mut self.machines[id as usize - 1]
+    }
+
+    pub(super) fn advance_to(&mut self, now: Duration) {
+        self.now = now;
+        self.trace.set_time(now);
+        lock(&self.network).deliver(now, self.trace);
+    }
+
+    /// Starts a replica from its disk.
+    pub(super) fn start(&mut self, id: u32) -> Result<(), Failure> {
+        let host = Host::Replica(id);
+        let members = socket::members(self.machines.len() as u32);
+        let machine = &mut self.machines[id as usize - 1];
+        let process = machine
+            .process
+            .insert(self.executors.start(machine.clock, self.now)?);
+        let main = async {
+            let system = System::builder(NodeId::new(id), members)
+                .manager(|manager| socket::attach(&self.network, host, manager))
+                .accept(socket::listen(&self.network, host))
+                .await?;
+            let running = system.serve((self.make_replica)(&system, machine.disk.open()))?;
+            tokio::spawn(async move {
+                let _until_crash = (system, running);
+                std::future::pending::<()>().await;
+            });
+            Ok::<_, SystemError>(())
+        };
+        capture(host, || process.block_on(main))??;
+        self.step(id).map(drop)
+    }
+
+    pub(super) fn crash(&mut self, id: u32, rng: &mut Rng) {
+        // The network and the disk go first, so that destructors can neither send nor commit.
+        lock(&self.network).disconnect(Host::Replica(id), rng);
+        self.fail_disk(id);
+        let machine = self.machine(id);
+        machine.is_paused = false;
+        machine.load = 0.0;
+        if let Some(process) = machine.process.take() {
+            process.kill();
+        }
+    }
+
+    pub(super) fn set_drift(&mut self, id: u32, drift: f64) {
+        let machine = &mut self.machines[id as usize - 1];
+        machine.clock.set_drift(self.now, drift);
+        if let Some(process) = &mut machine.process {
+            process.clock = machine.clock;
+        }
+    }
+
+    pub(super) fn fail_disk(&mut self, id: u32) {
+        self.machine(id).disk.crash();
+        self.observe_disk(id);
+    }
+
+    /// Runs a replica at the current time, unless it is down or paused. Returns its actions.
+    pub(super) fn step(&mut self, id: u32) -> Result<Vec<Trigger>, Failure> {
+        let machine = &self.machines[id as usize - 1];
+        let Some(process) = machine.process.as_ref().filter(|_| !machine.is_paused) else {
+            return Ok(Vec::new());
+        };
+        let result = capture(Host::Replica(id), || process.step(self.now));
+        // Messages leave at the end of the step, after the commits that they acknowledge.
+        let disk_actions = self.observe_disk(id);
+        let mut actions = lock(&self.network).flush(self.trace);
+        for action in &actions {
+            for machine in &mut self.machines {
+                machine.load *= LOAD_DECAY;
+            }
+            // A leader differs from its followers mainly by sending requests.
+            self.machine(id).load += if *action == Trigger::Request {
+                3.0
+            } else {
+                1.0
+            };
+        }
+        if !actions.is_empty() && self.machine(id).disk.has_pending() {
+            actions.push(Trigger::SendDuringCommit);
+        }
+        actions.extend(disk_actions);
+        if let Err(panicked) = result {
+            self.trace.detail(|| Event::Note(panicked.to_string()));
+            if self.machine(id).disk.is_open() {
+                return Err(panicked.into());
+            }
+            // Stopping is a correct reaction to a disk error.
+            self.crash(id, &mut Rng::with_seed(0));
+        }
+        Ok(actions)
+    }
+
+    fn observe_disk(&mut self, id: u32) -> Vec<Trigger> {
+        let mut actions = Vec::new();
+        let host = Host::Replica(id);
+        for (event, changes) in self.machine(id).disk.take_events() {
+            let (trigger, verb) = match event {
+                DiskEvent::Started => (Some(Trigger::CommitStart), "starts to commit"),
+                DiskEvent::Written => (Some(Trigger::CommitEnd), "commits"),
+                DiskEvent::Lost => (None, "fails to commit"),
+            };
+            actions.extend(trigger);
+            self.trace.detail(|| {
+                let text = format!("  {host} {verb} {}", show_changes(&changes));
+                if event == DiskEvent::Written {
+                    Event::Commit { host, text }
+                } else {
+                    Event::Note(text)
+                }
+            });
+        }
+        actions
+    }
+}
+
+impl Drop for World<'_> {
+    fn drop(&mut self) {
+        self.trace.close();
+        for id in self.replicas() {
+            self.crash(id, &mut Rng::with_seed(0));
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! Formats messages and commits for traces.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+
+use gorums_runtime::Method;
+use gorums_runtime::prost::encoding::{WireType, decode_key, decode_varint};
+use gorums_runtime::prost::{self, Message as _};
+use gorums_runtime::tonic::Code;
+
+use super::event::Message;
+use crate::disk::Change;
+
+const MAX_TEXT_CHARS: usize = 300;
+const MAX_HEX_BYTES: usize = 32;
+const MAX_NESTING: u32 = 8;
+
+/// Set in the number of a call from a server to its client.
+const REVERSE_CALL: u64 = 1 << 63;
+
+/// A message of the node stream protocol.
+#[derive(prost::Message)]
+#[prost(prost_path = "prost")]
+struct Envelope {
+    #[prost(uint64, tag = "1")]
+    number: u64,
+    #[prost(string, tag = "2")]
+    method: String,
+    #[prost(message, optional, tag = "3")]
+    status: Option<Status>,
+    #[prost(message, repeated, tag = "4")]
+    metadata: Vec<MetadataEntry>,
+    #[prost(bytes = "vec", tag = "5")]
+    payload: Vec<u8>,
+}
+
+#[derive(prost::Message)]
+#[prost(prost_path = "prost")]
+struct Status {
+    #[prost(int32, tag = "1")]
+    code: i32,
+    #[prost(string, tag = "2")]
+    message: String,
+}
+
+#[derive(prost::Message)]
+#[prost(prost_path = "prost")]
+struct MetadataEntry {
+    #[prost(string, tag = "1")]
+    key: String,
+}
+
+type Format = fn(&[u8]) -> Option<String>;
+
+/// The formats of the requests and replies of known methods, by the methods' names on the wire.
+#[derive(Clone, Default)]
+pub(crate) struct Formats(BTreeMap<String, [Format; 2]>);
+
+impl Formats {
+    pub(crate) fn add<M: Method<Request: Debug, Reply: Debug>>(&mut self) {
+        fn format<T: prost::Message + Default + Debug>(bytes: &[u8]) -> Option<String> {
+            Some(format!("{:?}", T::decode(bytes).ok()?))
+        }
+        let name = M::PATH.trim_start_matches('/').replace('/', ".");
+        self.0
+            .insert(name, [format::<M::Request>, format::<M::Reply>]);
+    }
+
+    /// Decodes a gRPC message. Returns `None` for keepalives and other housekeeping of a node stream.
+    pub(super) fn decode(&self, bytes: &[u8], is_from_dialer: bool) -> Option<Message> {
+        let envelope = Envelope::decode(bytes).unwrap_or_default();
+        let has = |prefix| {
+            envelope
+                .metadata
+                .iter()
+                .any(|entry| entry.key.starts_with(prefix))
+        };
+        let method = match envelope.method.rsplit_once('.') {
+            Some((_, method)) => method,
+            None if has("gorums-cancel") => "cancel",
+            None if has("gorums-") => return None,
+            None => {
+                return Some(Message {
+                    is_reply: !is_from_dialer,
+                    method: "gRPC".to_owned(),
+                    name: "gRPC message".to_owned(),
+                    content: truncate(show_bytes(bytes, MAX_NESTING)),
+                });
+            }
+        };
+        let is_reply = is_from_dialer == (envelope.number & REVERSE_CALL != 0);
+        let content = match &envelope.status {
+            Some(status) if status.code != 0 => {
+                format!("{:?}: {:?}", Code::from(status.code), status.message)
+            }
+            _ if has("gorums-cancel") => String::new(),
+            _ if has("gorums-end") => "(end of stream)".to_owned(),
+            _ => {
+                let format = self
+                    .0
+                    .get(&envelope.method)
+                    .map(|formats| formats[usize::from(is_reply)]);
+                let typed = format.and_then(|format| format(&envelope.payload));
+                typed
+                    .or_else(|| show_fields(&envelope.payload, MAX_NESTING))
+                    .unwrap_or_else(|| show_hex(&envelope.payload))
+            }
+        };
+        // The high bits of the number are flags.
+        let name = format!(
+            "{}{method} #{}",
+            if is_reply { "reply to " } else { "" },
+            envelope.number as u32
+        );
+        Some(Message {
+            is_reply,
+            method: method.to_owned(),
+            name,
+            content: truncate(content),
+        })
+    }
+}
+
+pub(crate) fn show_changes(changes: &[Change]) -> String {
+    let changes = changes.iter().map(|(key, value)| {
+        let value = value.as_ref().map_or("(removed)".to_owned(), |value| {
+            show_bytes(value, MAX_NESTING)
+        });
+        format!("{} = {value}", show_bytes(key, 0))
+    });
+    truncate(changes.collect::<Vec<_>>().join(", "))
+}
+
+/// Shows bytes of an unknown type as text, as a protobuf message or in hexadecimal.
+fn show_bytes(bytes: &[u8], depth: u32) -> String {
+    match str::from_utf8(bytes) {
+        Ok(text) if !text.contains(char::is_control) => format!("{text:?}"),
+        _ => show_fields(bytes, depth).unwrap_or_else(|| show_hex(bytes)),
+    }
+}
+
+/// Shows a protobuf message by its field numbers, as `protoc --decode_raw` does.
+fn show_fields(mut bytes: &[u8], depth: u32) -> Option<String> {
+    let depth = depth.checked_sub(1)?;
+    let mut fields = Vec::new();
+    while !bytes.is_empty() {
+        let (number, wire_type) = decode_key(&mut bytes).ok()?;
+        let value = match wire_type {
+            WireType::Varint => decode_varint(&mut bytes).ok()?.to_string(),
+            WireType::ThirtyTwoBit => {
+                u32::from_le_bytes(bytes.split_off(..4)?.try_into().ok()?).to_string()
+            }
+            WireType::SixtyFourBit => {
+                u64::from_le_bytes(bytes.split_off(..8)?.try_into().ok()?).to_string()
+            }
+            WireType::LengthDelimited => {
+                let len = usize::try_from(decode_varint(&mut bytes).ok()?).ok()?;
+                show_bytes(bytes.split_off(..len)?, depth)
+            }
+            WireType::StartGroup | WireType::EndGroup => return None,
+        };
+        fields.push(format!("{number}: {value}"));
+    }
+    Some(format!("{{{}}}", fields.join(", ")))
+}
+
+fn show_hex(bytes: &[u8]) -> String {
+    let digits: Vec<_> = bytes
+        .iter()
+        .take(MAX_HEX_BYTES)
+        .map(|byte| format!("{byte:02x}"))
+        .collect();
+    format!(
+        "0x{}{}",
+        digits.concat(),
+        if bytes.len() > MAX_HEX_BYTES {
+            "..."
+        } else {
+            ""
+        }
+    )
+}
+
+fn truncate(text: String) -> String {
+    match text.char_indices().nth(MAX_TEXT_CHARS) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unknown_bytes_are_shown_as_text_fields_or_hex() {
+        assert_eq!(show_bytes(b"key", 2), "\"key\"");
+        assert_eq!(
+            show_bytes(b"\x08\x07\x12\x03\x0a\x01k", 2),
+            "{1: 7, 2: {1: \"k\"}}"
+        );
+        assert_eq!(show_bytes(b"\x12\x7f\x00", 2), "0x127f00");
+    }
+
+    #[test]
+    fn random_bytes_give_short_single_lines() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        for _ in 0..1000 {
+            let bytes: Vec<_> = (0..1 << rng.u32(..10)).map(|_| rng.u8(..40)).collect();
+            let text = show_changes(&[(bytes.clone(), Some(bytes))]);
+            assert!(
+                text.len() <= MAX_TEXT_CHARS + 3 && !text.contains('\n'),
+                "{text}"
+            );
+        }
+    }
+}

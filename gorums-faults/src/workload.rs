@@ -1,0 +1,301 @@
+//! Runs [`Clients`], records their operations and checks the history.
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::convert::Infallible;
+use std::rc::Rc;
+use std::time::Duration;
+
+use fastrand::Rng;
+use futures::future::{LocalBoxFuture, try_join_all};
+use gorums_runtime::Manager;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::clients::{Client, Clients, DEFAULT_PAUSE, HistoryOf};
+use crate::history::Recorder;
+use crate::host::Host;
+use crate::linearizability::CheckError;
+use crate::pacer::Pacer;
+use crate::seeds::Failure;
+use crate::timeline::{Bar, Timeline};
+use crate::trace::{Event, Trace};
+
+/// How many operations are shown when an invariant fails.
+const SHOWN_OPERATIONS: usize = 8;
+
+/// How many random operations a client must complete after the faults, if it names no last operations.
+const RECOVERY_OPERATIONS: usize = 3;
+
+/// A client adds a pause for each such number of consecutive lost operations.
+const LOST_PER_EXTRA_PAUSE: u32 = 8;
+const MAX_EXTRA_PAUSES: u32 = 3;
+
+/// The system that the clients run against.
+pub(crate) struct Environment<'a> {
+    pub(crate) seed: u64,
+    pub(crate) managers: Vec<Manager>,
+    /// Completes when all faults have healed, with the time that the system then has to recover.
+    pub(crate) faults: LocalBoxFuture<'a, Result<Duration, Failure>>,
+    pub(crate) pacer: Option<Rc<Pacer>>,
+    pub(crate) idle_clients: &'a [u32],
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{reason}\n{timeline}")]
+pub(crate) struct InvariantFailed {
+    reason: Failure,
+    pub(crate) timeline: Timeline,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the system did not recover: {waited:?} after all faults healed, it had still not served {clients}\n\
+     {returned} of {invoked} operations returned in this run. If the system is only slow, raise the recovery time."
+)]
+pub(crate) struct NotRecovered {
+    waited: Duration,
+    clients: String,
+    returned: usize,
+    invoked: usize,
+}
+
+struct Session<C> {
+    number: u32,
+    client: C,
+    rng: Rng,
+    has_recovered: bool,
+}
+
+pub(crate) struct Workload<'a, C: Client> {
+    clients: &'a Clients<C>,
+    trace: &'a Trace,
+    recorder: Recorder<C::Operation, C::Outcome>,
+    start: OnceCell<Instant>,
+    /// The time since the start for each logical time of the history.
+    times: RefCell<Vec<Duration>>,
+    last_number: Cell<u64>,
+}
+
+impl<'a, C: Client> Workload<'a, C> {
+    pub(crate) fn new(clients: &'a Clients<C>, trace: &'a Trace) -> Self {
+        Self {
+            clients,
+            trace,
+            recorder: Recorder::new(),
+            start: OnceCell::new(),
+            times: RefCell::default(),
+            last_number: Cell::new(0),
+        }
+    }
+
+    /// Runs the clients through the faults and the recovery. Pass the result to [`check`](Self::check).
+    pub(crate) async fn run(&self, environment: Environment<'_>) -> Result<(), Failure> {
+        let mut rng = Rng::with_seed(environment.seed);
+        let sessions = (1..)
+            .zip(environment.managers)
+            .map(|(number, manager)| Session {
+                number,
+                client: (self.clients.make_client)(manager),
+                rng: rng.fork(),
+                has_recovered: false,
+            });
+        let mut sessions: Vec<_> = sessions.collect();
+        sessions.retain(|session| !environment.idle_clients.contains(&session.number));
+
+        let operations = sessions
+            .iter_mut()
+            .map(|session| self.operate(session, environment.pacer.as_deref()));
+        let recovery = tokio::select! {
+            biased;
+            recovery = environment.faults => recovery?,
+            Err(failure) = try_join_all(operations) => return Err(failure),
+        };
+        if !self.clients.checks_recovery {
+            return Ok(());
+        }
+        let recovering = try_join_all(sessions.iter_mut().map(|session| self.recover(session)));
+        if let Ok(result) = timeout(recovery, recovering).await {
+            return result.map(drop);
+        }
+        let waiting = sessions.iter().filter(|session| !session.has_recovered);
+        let waiting: Vec<_> = waiting
+            .map(|session| Host::Client(session.number))
+            .collect();
+        let history = self.recorder.history();
+        Err(Box::new(NotRecovered {
+            waited: recovery,
+            clients: Host::list(&waiting),
+            returned: history
+                .entries()
+                .iter()
+                .filter(|entry| entry.returned.is_some())
+                .count(),
+            invoked: history.entries().len(),
+        }))
+    }
+
+    /// Checks the history against the models, and combines that with the result of the run.
+    pub(crate) fn check(&self, run: Result<(), Failure>) -> Result<HistoryOf<C>, Failure> {
+        let history = self.recorder.history();
+        let check = || {
+            self.clients
+                .models
+                .iter()
+                .try_for_each(|check| check(&history, &self.times.borrow()))
+        };
+        let Err(mut failure) = run else {
+            check()?;
+            return Ok(history);
+        };
+        if (failure.is::<InvariantFailed>() || failure.is::<NotRecovered>())
+            && let Err(CheckError::Violation(violation)) = check()
+        {
+            match failure.downcast_mut::<InvariantFailed>() {
+                // Only a model can tell which earlier operations matter.
+                Some(failed)
+                    if failed.timeline.highlighted().last()
+                        == violation.timeline.highlighted().last() =>
+                {
+                    failed.timeline = violation.timeline;
+                }
+                Some(_) => {}
+                None => return Err(CheckError::Violation(violation).into()),
+            }
+        }
+        Err(failure)
+    }
+
+    /// Performs random operations until an invariant fails. If the future is dropped, the operation in flight is lost.
+    async fn operate(
+        &self,
+        session: &mut Session<C>,
+        pacer: Option<&Pacer>,
+    ) -> Result<Infallible, Failure> {
+        let (mut lost, mut outage_start) = (0, Duration::ZERO);
+        loop {
+            // Operations that fail at once would otherwise fill the history, and lost operations make the check slow.
+            for _ in 0..=(lost / LOST_PER_EXTRA_PAUSE).min(MAX_EXTRA_PAUSES) {
+                let now = self.elapsed();
+                match (self.clients.max_pause, pacer) {
+                    (None, Some(pacer)) => pacer.pause(now, &mut session.rng).await,
+                    (max, _) => {
+                        sleep(max.unwrap_or(DEFAULT_PAUSE).mul_f64(session.rng.f64())).await
+                    }
+                }
+            }
+            if lost == 0 {
+                outage_start = self.elapsed();
+            }
+            let operation = self.next_operation(session);
+            if !self.perform(session, &operation).await? {
+                lost += 1;
+            } else if std::mem::take(&mut lost) > 0
+                && let Some(pacer) = pacer
+            {
+                pacer.end_outage(self.elapsed() - outage_start);
+            }
+        }
+    }
+
+    async fn recover(&self, session: &mut Session<C>) -> Result<(), Failure> {
+        let last = session.client.last();
+        let required = if last.is_empty() {
+            RECOVERY_OPERATIONS
+        } else {
+            last.len()
+        };
+        for index in 0..required {
+            for attempt in 1.. {
+                let operation = last
+                    .get(index)
+                    .cloned()
+                    .unwrap_or_else(|| self.next_operation(session));
+                if self.perform(session, &operation).await? {
+                    break;
+                }
+                // A random, growing pause keeps competing clients from blocking each other forever.
+                sleep((DEFAULT_PAUSE * attempt.min(10)).mul_f64(session.rng.f64())).await;
+            }
+        }
+        session.has_recovered = true;
+        Ok(())
+    }
+
+    fn next_operation(&self, session: &mut Session<C>) -> C::Operation {
+        self.last_number.set(self.last_number.get() + 1);
+        session
+            .client
+            .next(self.last_number.get(), &mut session.rng)
+    }
+
+    /// Performs and records an operation. Returns `false` if it was lost.
+    async fn perform(
+        &self,
+        session: &mut Session<C>,
+        operation: &C::Operation,
+    ) -> Result<bool, Failure> {
+        let (host, show) = (Host::Client(session.number), &self.clients.show);
+        let pending = self
+            .recorder
+            .invoke(session.number.into(), operation.clone());
+        let invoked = self.record_time();
+        self.trace.detail(|| Event::Invoke {
+            host,
+            invoked,
+            text: show(operation, None),
+        });
+        let outcome = session.client.perform(operation).await;
+        self.trace.detail(|| Event::Return {
+            host,
+            is_lost: outcome.is_none(),
+            text: show(operation, outcome.as_ref()),
+        });
+        let Some(outcome) = outcome else {
+            pending.lost();
+            return Ok(false);
+        };
+        pending.returned(outcome);
+        self.record_time();
+        self.recorder.with_history(|history| {
+            let result = self
+                .clients
+                .invariants
+                .iter()
+                .try_for_each(|invariant| invariant(history));
+            result.map_err(|reason| InvariantFailed {
+                reason,
+                timeline: self.recent_operations(history),
+            })
+        })?;
+        Ok(true)
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.start.get_or_init(Instant::now).elapsed()
+    }
+
+    /// Records the time of the latest event of the history, and returns its logical time.
+    fn record_time(&self) -> u64 {
+        let mut times = self.times.borrow_mut();
+        times.push(self.elapsed());
+        times.len() as u64 - 1
+    }
+
+    fn recent_operations(&self, history: &HistoryOf<C>) -> Timeline {
+        let mut entries: Vec<_> = history.entries().iter().collect();
+        entries.sort_by_key(|entry| {
+            entry
+                .returned
+                .as_ref()
+                .map_or(entry.invoked, |returned| returned.at)
+        });
+        let recent = &entries[entries.len().saturating_sub(SHOWN_OPERATIONS)..];
+        let mut bars: Vec<_> = recent
+            .iter()
+            .map(|entry| Bar::new(entry, &*self.clients.show))
+            .collect();
+        if let Some(last) = bars.last_mut() {
+            last.blame("the invariant failed here");
+        }
+        Timeline::new(bars, &self.times.borrow())
+    }
+}

@@ -1,0 +1,134 @@
+//! The simulator's own guarantees.
+
+mod output;
+mod processes;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use gorums_faults::{Client, Clients, Disk, Simulation};
+use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
+use gorums_runtime::tonic::Status;
+use gorums_runtime::{Server, System};
+
+use crate::abd::{self, Replica, User};
+use crate::{lease, paxos};
+
+fn one_client() -> Clients<User> {
+    Clients::new(1, |manager| User::new(&manager, None))
+}
+
+/// Returns a correct system whose replicas call `on_start` each time they start.
+fn with_start_hook(on_start: impl Fn(&System, &Disk) + Send + Sync + 'static) -> Simulation<User> {
+    let replica = move |system: &System, disk| {
+        on_start(system, &disk);
+        Replica::start(disk, None)
+    };
+    Simulation::new(3, replica, one_client())
+}
+
+/// Returns a system whose handlers all call `fail`.
+fn with_failing_handlers(fail: fn() -> Status, clients: Clients<User>) -> Simulation<User> {
+    struct Failing(fn() -> Status);
+    impl ServerInterceptor for Failing {
+        async fn intercept(&self, _: ServerCall, _: Next<'_>) -> Result<AnyMessage, Status> {
+            Err((self.0)())
+        }
+    }
+    Simulation::new(
+        3,
+        move |_, disk| Server::new(Replica::start(disk, None)).intercept(Failing(fail)),
+        clients,
+    )
+}
+
+#[track_caller]
+fn assert_contains(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "{part:?} is not in:\n{text}");
+    }
+}
+
+#[test]
+fn a_seed_repeats_exactly() {
+    fn history(simulation: Simulation<impl Client>, seed: u64) -> String {
+        format!("{:?}", simulation.disk_errors().run(seed).unwrap())
+    }
+    gorums_faults::seeds::all_hold(0..15, |seed| {
+        let run = || match seed % 3 {
+            0 => history(abd::simulation(None), seed),
+            1 => history(paxos::simulation(None), seed),
+            _ => history(lease::simulation(None), seed),
+        };
+        if run() == run() {
+            Ok(())
+        } else {
+            Err("the histories differ".into())
+        }
+    });
+}
+
+#[test]
+fn most_operations_return() {
+    let histories: Vec<_> = (0..10)
+        .map(|seed| paxos::simulation(None).run(seed).unwrap())
+        .collect();
+    let entries = histories.iter().flat_map(|history| history.entries());
+    let (returned, lost): (Vec<_>, Vec<_>) = entries.partition(|entry| entry.returned.is_some());
+    assert!(
+        returned.len() > lost.len().max(400),
+        "{} returned, {} lost",
+        returned.len(),
+        lost.len()
+    );
+}
+
+#[test]
+fn a_system_that_serves_nothing_fails() {
+    let simulation = with_failing_handlers(|| Status::internal("broken"), one_client());
+    let failure = simulation
+        .recovery(Duration::from_secs(1))
+        .run(0)
+        .unwrap_err();
+    assert_contains(
+        &failure.to_string(),
+        &["did not recover: 1s", "client 1", "\n0 of "],
+    );
+}
+
+#[test]
+fn degenerate_settings_do_not_panic() {
+    for (replicas, clients) in [(0, 1), (1, 0), (1, 1), (2, 1)] {
+        for (seed, unrest) in (0..).zip([0, 1, 20, 50]) {
+            let clients =
+                Clients::new(clients, |manager| User::new(&manager, None)).pause(Duration::ZERO);
+            let simulation =
+                Simulation::new(replicas, |_, disk| Replica::start(disk, None), clients);
+            let result = simulation
+                .time_scale(Duration::ZERO)
+                .unrest(Duration::from_millis(unrest))
+                .run(seed);
+            assert_eq!(result.is_ok(), replicas > 0, "{result:?}");
+        }
+    }
+}
+
+#[test]
+fn a_run_frees_replicas_that_hold_their_system() {
+    struct Holder {
+        _held: (System, Arc<()>),
+    }
+    impl ServerInterceptor for Holder {
+        async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
+            next.run(call).await
+        }
+    }
+    let token = Arc::new(());
+    let weak = Arc::downgrade(&token);
+    let replica = move |system: &System, disk| {
+        let _held = (system.clone(), Arc::clone(&token));
+        Server::new(Replica::start(disk, None)).intercept(Holder { _held })
+    };
+    Simulation::new(3, replica, one_client()).run(1).unwrap();
+    assert_eq!(weak.strong_count(), 0);
+}

@@ -1,0 +1,163 @@
+//! Summaries, reports, traces and diagrams.
+
+use std::process::{self, Command};
+use std::{env, fs, thread};
+
+use gorums_faults::Simulation;
+use gorums_runtime::tonic::Status;
+
+use super::{assert_contains, one_client, with_failing_handlers, with_start_hook};
+use crate::abd::{self, Bug};
+use crate::proto::abd_gorums::methods::Store;
+
+struct Output {
+    passed: bool,
+    text: String,
+    diagram: String,
+}
+
+/// Runs `body` in a child process with these environment variables, by running the current test again.
+fn output_of(variables: &[(&str, &str)], body: fn()) -> Output {
+    if env::var_os("IS_CHILD").is_some() {
+        body();
+        process::exit(0);
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let output = Command::new(env::current_exe().unwrap())
+        .args([thread::current().name().unwrap(), "--exact", "--nocapture"])
+        .env_remove("SEED")
+        .env_remove("SEEDS")
+        .env("IS_CHILD", "1")
+        .env("DIAGRAM_DIR", dir.path())
+        .envs(variables.iter().copied())
+        .output()
+        .unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    let path = text.lines().find_map(|line| line.strip_prefix("Diagram: "));
+    let diagram = path
+        .map(|path| fs::read_to_string(path).unwrap())
+        .unwrap_or_default();
+    Output {
+        passed: output.status.success(),
+        text,
+        diagram,
+    }
+}
+
+#[test]
+fn the_summary_counts_operations_and_faults() {
+    let output = output_of(&[("SEEDS", "3")], || {
+        Simulation::seeds(0..1, |_| abd::simulation(None))
+    });
+    assert_contains(
+        &output.text,
+        &["3 seeds hold: ", "operations returned", "faults injected: "],
+    );
+}
+
+#[test]
+fn runs_that_check_nothing_say_so() {
+    let output = output_of(&[], || {
+        Simulation::seeds(0..0, |_| abd::simulation(None));
+        Simulation::seeds(0..2, |_| with_start_hook(|_, _| {}));
+        Simulation::seeds(0..2, |_| {
+            with_failing_handlers(|| Status::internal(""), one_client().without_recovery())
+        });
+    });
+    assert_contains(
+        &output.text,
+        &[
+            "no seeds were run",
+            "no model or invariant",
+            "nothing was checked: 0 of",
+        ],
+    );
+    assert!(!output.text.contains("hold"));
+}
+
+#[test]
+fn a_single_seed_prints_the_same_trace_each_time() {
+    let run = || {
+        let output = output_of(&[("SEED", "1")], || {
+            Simulation::seeds(0..9, |_| abd::simulation(None).show::<Store>())
+        });
+        output.text
+    };
+    let trace = run();
+    assert_contains(
+        &trace,
+        &[
+            "client 1 invokes write",
+            "client 1 -> replica 2: Store #",
+            "Versioned { version: 1, value: ",
+            "replica 2 <- client 1: Store #",
+            "replica 2 commits \"register\" = {1: ",
+            "replica 2 -> client 1: reply to Query #",
+            "client 1 completes read",
+            "all faults have healed",
+        ],
+    );
+    assert!(trace == run());
+}
+
+#[test]
+fn a_violation_is_reported_with_its_cause_and_a_diagram() {
+    let output = output_of(&[], || {
+        Simulation::seeds(0..1000, |_| abd::simulation(Some(Bug::LastWriteWins)))
+    });
+    assert!(!output.passed);
+    assert_contains(
+        &output.text,
+        &[
+            "not linearizable",
+            " ms  client ",
+            "the observed state",
+            "The clock of replica",
+        ],
+    );
+    assert_contains(
+        &output.diagram,
+        &[
+            "<rect class=\"offending",
+            "<rect class=\"related",
+            "class=\"message",
+            "<circle",
+        ],
+    );
+}
+
+#[test]
+fn a_panic_in_a_task_is_shrunk_to_one_crash() {
+    let output = output_of(&[], || {
+        Simulation::seeds(0..100, |_| {
+            with_start_hook(|_, disk| {
+                let is_fresh = disk.load().is_empty();
+                tokio::spawn(async move { assert!(is_fresh, "<recovery> failed") });
+            })
+        });
+    });
+    assert_contains(
+        &output.text,
+        &[
+            "panicked: <recovery> failed",
+            "It needs 1 of",
+            "ms: crash replica",
+        ],
+    );
+    assert_contains(&output.diagram, &["&lt;recovery&gt;", "<rect class=\"down"]);
+}
+
+#[test]
+fn a_blocked_thread_is_reported_with_its_seed() {
+    let output = output_of(&[("HANG_SECONDS", "1")], || {
+        Simulation::seeds(7..8, |_| {
+            with_start_hook(|_, _| {
+                loop {
+                    thread::park();
+                }
+            })
+        });
+    });
+    assert!(!output.passed);
+    assert_contains(&output.text, &["SEED=7: the run hangs"]);
+}
