@@ -143,6 +143,7 @@ pub(crate) struct User {
     replicas: Vec<ConsensusNode>,
     unconfirmed: Option<u64>,
     is_retrying: bool,
+    retries: bool,
 }
 
 impl Client for User {
@@ -162,6 +163,9 @@ impl Client for User {
     async fn perform(&mut self, command: &Command) -> Option<u64> {
         let call = self.replicas[0].execute(*command);
         let chosen = call.with_timeout(Duration::from_millis(300)).await.ok();
+        if !self.retries {
+            return Some(chosen?.value);
+        }
         let is_confirmation = self.unconfirmed.is_some() && !self.is_retrying;
         self.unconfirmed = (!is_confirmation && (self.is_retrying || chosen.is_none()))
             .then_some(command.instance);
@@ -195,6 +199,10 @@ impl Model for WriteOnce {
 }
 
 pub(crate) fn simulation(bug: Option<Bug>) -> Simulation<User> {
+    simulation_with_retries(bug, true)
+}
+
+pub(crate) fn simulation_with_retries(bug: Option<Bug>, retries: bool) -> Simulation<User> {
     let replica = move |system: &System, disk| {
         let options = CallOptions::new().with_timeout(Duration::from_millis(150));
         let acceptors = ConsensusConfiguration::new(system.configuration()).with_options(options);
@@ -206,12 +214,13 @@ pub(crate) fn simulation(bug: Option<Bug>) -> Simulation<User> {
             bug,
         })
     };
-    let clients = Clients::new(4, |manager| User {
+    let clients = Clients::new(4, move |manager| User {
         replicas: ConsensusConfiguration::new(manager.configuration())
             .nodes()
             .collect(),
         unconfirmed: None,
         is_retrying: false,
+        retries,
     });
     Simulation::new(3, replica, clients.model(WriteOnce))
 }

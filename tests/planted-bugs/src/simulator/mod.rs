@@ -70,8 +70,13 @@ fn a_seed_repeats_exactly() {
 
 #[test]
 fn most_operations_return() {
+    // Retries at a replica that is down would count one outage many times.
     let histories: Vec<_> = (0..10)
-        .map(|seed| paxos::simulation(None).run(seed).unwrap())
+        .map(|seed| {
+            paxos::simulation_with_retries(None, false)
+                .run(seed)
+                .unwrap()
+        })
         .collect();
     let entries = histories.iter().flat_map(|history| history.entries());
     let (returned, lost): (Vec<_>, Vec<_>) = entries.partition(|entry| entry.returned.is_some());
