@@ -32,7 +32,7 @@ const TICK: Duration = Duration::from_millis(30);
 /// The timeout of heartbeats and vote requests.
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A server of the replicated map. Clones are the same server.
+/// A server of the replicated map. Clones refer to the same server.
 #[derive(Clone, Debug)]
 pub struct Replica {
     inner: Arc<Inner>,
@@ -49,7 +49,7 @@ struct Inner {
 #[derive(Debug)]
 pub(crate) struct State {
     pub(crate) raft: Raft,
-    /// Ready when all that was written is durable.
+    /// Resolves when all writes so far are durable.
     durable: future::Shared<Durable>,
     /// Clients that wait for their answers.
     pub(crate) waiting: BTreeMap<Ticket, oneshot::Sender<Outcome>>,
@@ -57,7 +57,7 @@ pub(crate) struct State {
     follower: MemberFollower,
 }
 
-/// All that was written until some step. `None` if nobody waits for it.
+/// The writes up to a given step. `None` if there is no need to wait for them.
 pub(crate) struct Written(Option<future::Shared<Durable>>);
 
 impl Written {
@@ -73,20 +73,19 @@ impl Written {
     }
 }
 
-/// Why a server cannot begin with what is on its disk.
+/// An error restoring a server from disk.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplicaError {
     /// The records cannot be read.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The records do not fit together.
+    /// The records are inconsistent.
     #[error(transparent)]
     Stored(#[from] StoredError),
 }
 
 impl Replica {
-    /// A server that goes on with what is on its disk. If that is nothing, all members of the system are the first members
-    /// of the cluster.
+    /// Restores a server from disk. If the disk is empty, the system's members form the initial configuration.
     ///
     /// # Errors
     ///
@@ -104,7 +103,7 @@ impl Replica {
         Self::with_options(system, disk, members, Options::default(), None)
     }
 
-    /// A server that goes on with what is on its disk. If that is nothing, it is no member until a leader adds it.
+    /// Restores a server from disk. If the disk is empty, the server waits for a leader to add it.
     ///
     /// # Errors
     ///
@@ -117,8 +116,8 @@ impl Replica {
         Self::with_options(system, disk, Members::default(), Options::default(), None)
     }
 
-    /// A server with options and first members of its own; without first members, it waits until a leader adds it. The
-    /// flaw is for tests.
+    /// Creates a server with custom options and initial members. Without initial members, it waits for a leader to add
+    /// it. `flaw` is for tests.
     ///
     /// # Errors
     ///
@@ -156,28 +155,28 @@ impl Replica {
         Ok(replica)
     }
 
-    /// What the server serves: its peers and its clients.
+    /// Returns the peer and client services.
     pub fn services(self) -> Router {
         Router::new()
             .add_replica(RaftReplicaServer::new(self.clone()))
             .add_replica(ClientsReplicaServer::new(self))
     }
 
-    /// The system that the server belongs to.
+    /// Returns the system that the server belongs to.
     pub(crate) fn system(&self) -> &System {
         &self.inner.system
     }
 
-    /// Makes a step, and does what it asks for. What has to be waited for is returned, too.
+    /// Runs a step and its side effects. Returns the step's result and the writes to wait for.
     pub(crate) fn step<T>(&self, step: impl FnOnce(&mut State) -> T) -> (T, Written) {
-        // The lock is kept so that the disk gets its batches, and each peer its messages, in the order of the steps.
+        // The lock is held so that the disk gets its batches, and each peer its messages, in the order of the steps.
         let mut state = self.state();
         let result = step(&mut state);
         let written = self.carry_out(&mut state);
         (result, written)
     }
 
-    /// Does what the last step asks for.
+    /// Performs the side effects of the last step.
     fn carry_out(&self, state: &mut State) -> Written {
         let output = state.raft.take_output();
         if !output.writes.is_empty() {
@@ -197,7 +196,7 @@ impl Replica {
         }
         for (ticket, outcome) in output.answers {
             if let Some(client) = state.waiting.remove(&ticket) {
-                // It may have given up.
+                // The client may have cancelled.
                 let _ = client.send(outcome);
             }
         }
@@ -207,7 +206,7 @@ impl Replica {
         Written((!answers_early).then(|| state.durable.clone()))
     }
 
-    /// Starts a call to another server. Its reply makes the next step.
+    /// Starts a call to another server. Its reply triggers the next step.
     fn send(&self, Message { to, request }: Message) {
         let node = self.system().manager().node(to).map(RaftNode::new);
         let options = CallOptions::new().with_timeout(CALL_TIMEOUT);
@@ -260,10 +259,10 @@ impl Replica {
     }
 }
 
-/// Ticks until the server is gone, or its disk fails.
+/// Ticks until the server is dropped or its disk fails.
 async fn tick(inner: Weak<Inner>) {
     let mut ticks = interval(TICK);
-    // A process that was stopped for some time must not believe that others were silent.
+    // A process that was paused must not conclude that its peers timed out.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
@@ -284,7 +283,7 @@ async fn install(
     term: u64,
 ) -> Result<InstallSnapshotResponse, NodeError> {
     let requests = stream::iter(chunks::split(snapshot, term));
-    // A snapshot takes as long as it needs.
+    // Snapshot transfers have no timeout.
     let node = node.with_options(CallOptions::new());
     node.install_snapshot(requests).await
 }

@@ -13,7 +13,7 @@ use crate::registers::Registers;
 fn simulation(seed: u64, flaw: Option<Flaw>) -> Simulation<impl Client> {
     let servers = if seed % 4 == 3 { 5 } else { 3 };
     let options = Options {
-        // So that servers lag behind snapshots.
+        // Compact often, so that lagging servers need snapshots.
         compact_after: 10 + seed % 100,
         ..Options::default()
     };
