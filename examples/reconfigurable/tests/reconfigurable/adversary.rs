@@ -212,7 +212,7 @@ fn wake_up(algorithm: Algorithm, seed: u64) -> Result<(), Failure> {
     running.push(Box::pin(async {
         let error = lost.read().await.expect_err("nobody is left").to_string();
         assert!(
-            error.contains("the client knows the configuration [1, 2, 3]"),
+            error.contains("the latest known configuration is [1, 2, 3]"),
             "{error}"
         );
         Ok(())
