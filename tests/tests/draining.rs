@@ -269,3 +269,20 @@ async fn a_panic_in_a_one_way_handler_is_reported() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn reverse_calls_behind_a_full_backlog_survive_goaway() {
+    let (mut cluster, clients) = (Cluster::start(0), Clients::new());
+    let server = Server::new(cluster.router(1)).clients(clients.clone());
+    let (_server, builder) = Remote::start(ageing(server));
+    let limits = StreamLimits::new().backlog(1, 1 << 20);
+    let _connected = connect(builder.serve(cluster.router(2).stream_limits(limits))).await;
+    let client = only_client(&clients).await;
+    let calls = join_all((1..=5).map(|number| client.call(wish(number, Wish::Wait)).into_future()));
+    let (replies, ()) = tokio::join!(calls, async {
+        sleep(5 * SECOND).await;
+        cluster.gate.open();
+    });
+    assert!(replies.iter().all(Result::is_ok), "{replies:?}");
+    assert_eq!(cluster.began_at(2), [1, 2, 3, 4, 5]);
+}

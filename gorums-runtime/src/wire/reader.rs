@@ -58,6 +58,11 @@ impl MessageReader {
         self.bytes
     }
 
+    /// Returns whether no message is partly received.
+    pub(crate) fn is_between_messages(&self) -> bool {
+        self.deframer.is_between_messages()
+    }
+
     /// Returns the next buffered message, if it is complete. An error ends the stream.
     #[inline]
     pub(crate) fn next(&mut self) -> Result<Option<Received<'_>>, Status> {

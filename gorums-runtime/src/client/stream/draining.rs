@@ -3,7 +3,7 @@
 use std::task::{Context, Poll, Waker};
 
 use super::unacked::Unacked;
-use crate::wire::{FOLLOWS, MessageHeader, QueueState};
+use crate::wire::{FOLLOWS, GrpcFrame, MessageHeader, QueueState};
 
 /// A stream that takes no new requests. It stays open until its calls have ended, so that they can be cancelled.
 #[derive(Debug)]
@@ -20,12 +20,7 @@ pub(super) struct DrainingStream {
 impl DrainingStream {
     /// Starts to drain the stream of `queue`, and tells the server that no more requests follow on it.
     pub(super) fn new(mut queue: QueueState, unacked: Unacked, in_flight: usize) -> Self {
-        let last_request = MessageHeader {
-            entry: Some((FOLLOWS, "")),
-            ..MessageHeader::default()
-        };
-        // Encoding fails only for oversized messages.
-        if let Ok(frame) = last_request.encode_empty() {
+        if let Some(frame) = last_request_marker() {
             queue.push(&frame, None, None);
         }
         Self {
@@ -58,4 +53,14 @@ impl DrainingStream {
         self.closer = Some(cx.waker().clone());
         Poll::Pending
     }
+}
+
+/// Encodes the control message that follows the last request of a stream.
+pub(super) fn last_request_marker() -> Option<GrpcFrame> {
+    let header = MessageHeader {
+        entry: Some((FOLLOWS, "")),
+        ..MessageHeader::default()
+    };
+    // Encoding fails only for oversized messages.
+    header.encode_empty().ok()
 }

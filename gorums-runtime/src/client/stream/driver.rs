@@ -34,10 +34,6 @@ use crate::wire::{
     StreamNumber,
 };
 
-/// How long reverse calls are still accepted on a draining stream. The node needs time to switch to
-/// the next stream, and its last call may still be in transit.
-const REVERSE_HANDOVER_TIME: Duration = Duration::from_secs(1);
-
 /// The time after which a stream without response headers counts as connected.
 const ASSUME_ACCEPTED_AFTER: Duration = Duration::from_millis(250);
 
@@ -320,7 +316,6 @@ impl Driver {
             })
             .await;
             if let Some(reverse) = reverse {
-                tokio::time::sleep(REVERSE_HANDOVER_TIME).await;
                 reverse.drain().await;
             }
             if let Some(draining) = driver.state.lock().draining(stream) {

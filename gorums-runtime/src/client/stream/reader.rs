@@ -131,6 +131,11 @@ impl Reader<'_> {
                 woken.drain(..).for_each(Waker::wake);
             }
         }
+        if let Some(reverse) = reverse
+            && !messages.is_between_messages()
+        {
+            reverse.mark_active();
+        }
         Ok(())
     }
 }

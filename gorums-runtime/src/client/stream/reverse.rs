@@ -2,15 +2,25 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::body::Body;
 
+use super::draining::last_request_marker;
 use crate::rpc::NodeId;
 use crate::util::{Mutex, RwLock};
 use crate::wire::{AttachReverse, Capacity, GrpcFrame, MessageSource, Queue, QueueBody};
+
+/// How long a draining stream must go without a reverse call before it accepts no more. The node
+/// needs time to switch to the next stream, and flow control may hold back its last calls.
+const QUIET_PERIOD: Duration = Duration::from_secs(1);
+
+/// The limit on those periods, for a node that keeps calling on the old stream.
+const MAX_QUIET_PERIODS: u32 = 60;
 
 /// Serves the calls that nodes make to this client.
 pub(crate) trait ReverseServer: fmt::Debug + Send + Sync {
@@ -31,11 +41,10 @@ pub(crate) trait ReverseServer: fmt::Debug + Send + Sync {
     fn ended(&self) -> BoxFuture<'static, ()>;
 }
 
-/// A session that serves one node's calls to this client.
+/// A session that serves one node's calls to this client. After the last-request marker, it rejects
+/// new calls and ends once it has answered the others.
 pub(crate) struct ReverseSession {
     pub(crate) replies: Box<dyn MessageSource>,
-    /// Cancelling this makes the session reject new calls and end once it has answered the others.
-    pub(crate) drain: CancellationToken,
     /// Cancelled when `replies` is dropped. Cancelling it aborts the session.
     pub(crate) ended: CancellationToken,
 }
@@ -72,6 +81,8 @@ pub(super) struct ReverseCalls {
     is_extended: bool,
     /// The capacity of the session's request queue.
     capacity: Capacity,
+    /// Whether a call, or part of one, has arrived in the current quiet period.
+    is_active: AtomicBool,
     state: Mutex<SessionState>,
 }
 
@@ -81,7 +92,6 @@ enum SessionState {
     Unopened(AttachReverse),
     Open {
         requests: Arc<Queue>,
-        drain: CancellationToken,
         ended: CancellationToken,
     },
     Closed,
@@ -100,15 +110,32 @@ impl ReverseCalls {
             node,
             is_extended: false,
             capacity,
+            is_active: AtomicBool::new(false),
             state: Mutex::new(SessionState::Unopened(replies)),
         }
     }
 
-    /// Rejects further calls, and waits until the replies to the others are sent. Cancellations still get through.
+    /// Records that the node may still be sending calls.
+    pub(super) fn mark_active(&self) {
+        self.is_active.store(true, Ordering::Relaxed);
+    }
+
+    /// Waits until the node has stopped calling, and its calls are answered. Later calls are
+    /// rejected, but cancellations still get through.
     pub(super) async fn drain(&self) {
+        for _ in 0..MAX_QUIET_PERIODS {
+            self.is_active.store(false, Ordering::Relaxed);
+            tokio::time::sleep(QUIET_PERIOD).await;
+            if !self.is_active.load(Ordering::Relaxed) {
+                break;
+            }
+        }
         let ended = match &mut *self.state.lock() {
-            SessionState::Open { drain, ended, .. } => {
-                drain.cancel();
+            SessionState::Open { requests, ended } => {
+                // The marker queues behind the calls that the session has not read yet.
+                if let Some(marker) = last_request_marker() {
+                    requests.push_control(&marker);
+                }
                 ended.clone()
             }
             state => {
@@ -131,6 +158,7 @@ impl ReverseCalls {
     ///
     /// Fails if no server is running or the queue is full.
     pub(super) fn take(&self, message: &[u8]) -> Result<(), Status> {
+        self.mark_active();
         let Self { capacity, .. } = *self;
         if self.queue()?.push(&GrpcFrame::received(message)) {
             return Ok(());
@@ -166,7 +194,6 @@ impl ReverseCalls {
         let session = server.open(self.node, self.is_extended, body)?;
         let open = SessionState::Open {
             requests: Arc::clone(&queue),
-            drain: session.drain,
             ended: session.ended,
         };
         if let SessionState::Unopened(attach) = std::mem::replace(&mut *state, open) {

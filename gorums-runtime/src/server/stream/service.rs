@@ -31,9 +31,7 @@ use crate::server::handler::ServerShared;
 #[cfg(feature = "metrics")]
 use crate::server::limits::AddressQuotas;
 use crate::server::limits::{ChunkedBody, RejectDelay, Reservation};
-use crate::server::peer::{
-    CallbackNode, Clients, DrainExpired, Member, Peer, Process, Registration, address,
-};
+use crate::server::peer::{CallbackNode, Clients, Member, Peer, Process, Registration, address};
 use crate::util::{debug_fields, parse_decimal};
 use crate::wire::{
     ACCEPTED, CLIENT, Capacity, Compressor, Decompressor, EXTENSIONS, FOLLOWS, InterleavedBody,
@@ -146,6 +144,7 @@ impl NodeStreams {
             head.extensions
                 .insert(CallbackNode::Own(client.node.clone()));
         }
+        let is_reverse = head.extensions.remove::<Reverse>().is_some();
         let drain_expired = head.extensions.remove().unwrap_or_default();
         let (peer, ()) = Peer::of(Request::from_parts(headers, head.extensions, ()));
         let requests = MessageReader::new(
@@ -179,6 +178,7 @@ impl NodeStreams {
             gone,
             stop: self.stop.clone(),
             drain_expired,
+            is_reverse,
         };
         self.shared
             .handlers
@@ -224,6 +224,10 @@ impl NodeStreams {
     }
 }
 
+/// A request extension that marks a session of reverse calls.
+#[derive(Clone, Copy)]
+struct Reverse;
+
 impl ReverseServer for NodeStreams {
     fn open(
         &self,
@@ -237,13 +241,11 @@ impl ReverseServer for NodeStreams {
             let extended = HeaderValue::from_static("1");
             request.headers_mut().insert(EXTENSIONS, extended);
         }
-        let drain = CancellationToken::new();
-        request.extensions_mut().insert(DrainExpired(drain.clone()));
+        request.extensions_mut().insert(Reverse);
         let (_, outgoing) = self.start_session(request)?;
         Ok(ReverseSession {
             ended: outgoing.ended.clone(),
             replies: Box::new(outgoing),
-            drain,
         })
     }
 

@@ -53,6 +53,8 @@ pub(super) struct Session {
     pub(super) stop: CancellationToken,
     /// Cancelled when the connection has had a GOAWAY and the grace period is over.
     pub(super) drain_expired: DrainExpired,
+    /// Whether the session runs in a client and serves its server's calls.
+    pub(super) is_reverse: bool,
 }
 
 /// The reason why the session's poll loop returned.
@@ -305,7 +307,9 @@ impl Session {
             }
             // The client sends its further requests on its next stream.
             Received::Message(message) if self.is_control(&message, FOLLOWS) => {
-                scheduler.is_last = true
+                scheduler.is_last = true;
+                // Reverse calls have no half-close of their own that could end the session.
+                scheduler.is_rejecting |= self.is_reverse;
             }
             Received::Message(message) => self.accept(message, received_at, scheduler)?,
             Received::TooLarge(reply, bytes) if self.is_reply(&reply) => {

@@ -151,16 +151,11 @@ impl Checker<'_> {
     /// Returns whether backpressure can keep `call` on an aged connection for longer than that stays open.
     fn may_miss_handover(&self, call: &Call, has_started: bool) -> bool {
         let has = |feature| self.scenario.has(feature);
-        // A client accepts calls on the old connection for only one second.
-        let client_closes = call.is_reverse
-            && !has_started
-            && (has(Feature::SmallLimits)
-                || (has(Feature::SmallWindows) && has(Feature::LargePayloads)));
         // After the grace period, a server waits for its own handlers but not for those of its client.
         let server_closes = (call.is_reverse || !has_started)
             && has(Feature::SmallLimits)
             && has(Feature::ShortGrace);
-        has(Feature::ConnectionAgeing) && (client_closes || server_closes)
+        has(Feature::ConnectionAgeing) && server_closes
     }
 
     /// Returns whether admission control may have rejected `call`, which it does for all nodes or none.
