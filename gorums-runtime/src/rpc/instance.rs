@@ -33,7 +33,7 @@ impl InstanceId {
 }
 
 /// A digest of the identity that a server proved by TLS. The default stands for no proof.
-#[derive(Clone, Copy, Debug, Default, Hash)]
+#[derive(Clone, Copy, Debug, Default, Hash, PartialEq, Eq)]
 pub(crate) struct ProvedIdentity(u64);
 
 #[cfg(feature = "_tls-any")]

@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 use std::future::ready;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use gorums_runtime::{Manager, ManagerBuilder};
+use gorums_runtime::{CallOptions, Manager, ManagerBuilder};
 use tests::authority::Authority;
 use tests::network::Network;
-use tests::numbered::Request;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
-use tests::numbered_replica::{Cluster, connect, request};
+use tests::numbered::{Request, Wish};
+use tests::numbered_replica::{Cluster, connect, request, wish};
 use tests::spec::Count;
-use tests::{on_both, settle};
+use tests::{on_both, settle, soon};
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Server, ServerTlsConfig};
 
@@ -165,6 +165,47 @@ async fn certificates_outweigh_a_copied_instance_id() {
             let outcome = service.quorum(request(1)).await;
             assert_eq!(outcome.is_ok(), are_distinct, "{outcome:?}");
         }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn connection_to_a_stale_address_ends_when_another_identity_is_proved() {
+    on_both(async |transport| {
+        let (authority, mut cluster) = (Authority::new(), Cluster::start(0));
+        let mut servers = Vec::new();
+        for (number, name) in [(1, "one.test"), (2, "two.test")] {
+            let server = gorums_runtime::Server::new(cluster.router(number))
+                .tls(authority.credentials(&["node.test", name]))
+                .expect("a certificate");
+            servers.push(
+                server
+                    .bind("127.0.0.1:0")
+                    .await
+                    .expect("a free port")
+                    .start(),
+            );
+        }
+        let record = Arc::new(Mutex::new(servers[0].address()));
+        let current = Arc::clone(&record);
+        let builder = Manager::builder()
+            .transport(transport)
+            .tls(authority.credentials(&["client.test"]))
+            .node(Network::id(2), "node.test:4000")
+            .resolver(move |_| ready(Ok(vec![*current.lock().expect("not poisoned")])));
+        let service = connect(builder, Count(1)).await;
+        let node = service.nodes().next().expect("a node");
+        let stale = tokio::spawn(node.call(wish(1, Wish::Cancelled)).into_future());
+        cluster.event().await;
+
+        *record.lock().expect("not poisoned") = servers[1].address();
+        let lane = node.with_options(CallOptions::new().with_lane("other"));
+        lane.call(request(2)).await.expect("a reply");
+        assert_eq!(cluster.began_at(2), [2]);
+        let stale = soon("the end of the stale connection", stale).await;
+        stale
+            .expect("no panic")
+            .expect_err("its reply would count as the new server's");
     })
     .await;
 }

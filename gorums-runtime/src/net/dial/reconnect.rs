@@ -181,9 +181,19 @@ impl Reconnector {
         state.backoff = BackoffState::default();
         (state.failed_at, state.needed_at) = (None, None);
         state.connected = Some(Instant::now());
-        state
-            .connections
-            .retain(|(_, before)| before.strong_count() > 0);
+        // tonic 0.14 does not say which connection a response came from, so all responses are attributed to the latest
+        // identity. Connections to the previous server must end, or that server could count twice.
+        let is_new_identity = state.proved != proved;
+        state.connections.retain(|(older, abort)| {
+            let Some(abort) = abort.upgrade() else {
+                return false;
+            };
+            let is_stale = is_new_identity && *older != address;
+            if is_stale {
+                abort.set();
+            }
+            !is_stale
+        });
         state
             .connections
             .push((address, Arc::downgrade(connection.abort_signal())));
