@@ -13,6 +13,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::entry::RaftEntry;
 use openraft::errors::{self, ForwardToLeader, NetworkError, RaftError, Unreachable};
+use openraft::metrics::WaitError;
 use openraft::network::{self, RPCOption};
 use openraft::storage::{RaftLogStorage, Snapshot};
 use openraft::type_config::alias::{DOf, LogIdOf, ROf, SnapshotOf, VoteOf};
@@ -99,17 +100,15 @@ impl Member {
         applied.await.map(drop).map_err(stopped)
     }
 
-    /// Returns the leader that this member knows, and its address.
-    fn leader(&self) -> Option<(u64, BasicNode)> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+    /// Returns the leader and its address. A new member learns the id before the address.
+    fn leader(metrics: &Metrics) -> Option<(u64, BasicNode)> {
         let id = metrics.current_leader?;
         Some((id, metrics.membership_config.get_node(&id)?.clone()))
     }
 
     async fn led<R: DeserializeOwned>(&self, ctx: &Context, it: Question) -> Result<R, Status> {
         while !ctx.is_cancelled() {
-            let leader = self.leader();
+            let leader = Self::leader(&self.raft.metrics().borrow_watched());
             let answer = match &leader {
                 None => Err(Status::failed_precondition("there is no leader")),
                 Some((id, _)) if id == self.raft.node_id() => self.answer(it.clone()).await,
@@ -129,15 +128,17 @@ impl Member {
                 // and can write.
                 Err(status) if status.code() == Code::FailedPrecondition => {
                     let acked = self.raft.metrics().borrow_watched().last_quorum_acked;
-                    let old = (leader.map(|(id, _)| id), acked);
+                    let old = (leader, acked);
                     let wait = self.raft.wait(Some(PATIENCE));
-                    let changed = |it: &Metrics| (it.current_leader, it.last_quorum_acked) != old;
-                    let _ = wait.metrics(changed, "a leader").await;
+                    let changed = |it: &Metrics| (Self::leader(it), it.last_quorum_acked) != old;
+                    if let Err(WaitError::ShuttingDown) = wait.metrics(changed, "a leader").await {
+                        return Err(stopped(WaitError::ShuttingDown));
+                    }
                 }
                 answer => return decode(&answer?),
             }
         }
-        Err(Status::cancelled("the caller has given up"))
+        Err(Status::cancelled("the call was cancelled"))
     }
 
     async fn answer(&self, question: Question) -> Result<Body, Status> {
