@@ -11,7 +11,7 @@ use gorums_runtime::fuzz::Message;
 use gorums_runtime::server::StreamLimits;
 use http_body::{Body as _, Frame};
 use prost::Message as _;
-use tests::numbered::Request;
+use tests::numbered::{Request, Wish};
 use tokio::runtime::{Builder, Handle};
 use tokio::time::timeout;
 use tonic::body::Body;
@@ -425,6 +425,7 @@ impl Expected {
         let (min, max) = match (method, request) {
             _ if message.has_excess => (1, 1),
             (None | Some(0..=4), _) => (1, 1),
+            (Some(5..=7), Ok(request)) if request.wish() == Wish::Panic => (1, 1),
             (Some(5..=7), Ok(_)) => (0, 0),
             (Some(_), Err(_)) => (1, 1),
             (Some(_), Ok(request)) => {
@@ -432,6 +433,9 @@ impl Expected {
                 (extended.into(), max)
             }
         };
+        // The server drops a queued reply at its call's deadline.
+        let has_deadline = message.entries.iter().any(|(key, _)| key == "grpc-timeout");
+        let min = if has_deadline { 0 } else { min };
         let sum = self.replies.entry(message.number).or_default();
         *sum = (sum.0 + min, sum.1 + max);
     }

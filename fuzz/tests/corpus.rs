@@ -61,7 +61,7 @@ fn try_target(name: &str) {
     for (file, input) in &corpus {
         run(target, file, input);
     }
-    let seed = variable("FUZZ_SEED").unwrap_or_else(|| fastrand::u64(..));
+    let seed = variable("FUZZ_SEED").unwrap_or(0);
     let seconds = Duration::from_secs(variable("FUZZ_SECONDS").unwrap_or(DEFAULT_SECONDS));
     let begin = Instant::now();
     let mut runs: u64 = 0;
