@@ -119,15 +119,13 @@ impl SendNotifier {
         sender.as_ref().is_some_and(|sender| !sender.is_closed())
     }
 
-    /// Reports `outcome`. Returns `false` if an outcome was already reported.
+    /// Reports `outcome`. Returns `false` if an outcome was already reported, or the receiver is gone.
     pub(crate) fn complete(&self, outcome: SendResult) -> bool {
         let mut sender = self.0.sender.lock();
         let Some(sender) = sender.take() else {
             return false;
         };
-        // A detached request has no receiver.
-        let _ = sender.send(outcome);
-        true
+        sender.send(outcome).is_ok()
     }
 }
 

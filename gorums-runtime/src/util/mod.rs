@@ -7,6 +7,7 @@ mod panic;
 mod poll_on_wake;
 mod sync;
 mod task;
+mod token_bucket;
 
 pub(crate) use duration::{MAX_TIMER, timer_or};
 pub(crate) use flag::Flag;
@@ -20,3 +21,4 @@ pub(crate) use panic::{Panicked, catch_panic, catch_panic_async};
 pub(crate) use poll_on_wake::PollOnWake;
 pub(crate) use sync::{Mutex, RwLock};
 pub(crate) use task::{RuntimeWatch, TaskGuard, Tasks};
+pub(crate) use token_bucket::TokenBucket;

@@ -2,15 +2,17 @@
 
 use futures::future::{join_all, try_join_all};
 use futures::{FutureExt, StreamExt};
+use gorums_runtime::codegen::Caller;
 use gorums_runtime::errors::QuorumCallErrorKind;
-use gorums_runtime::{Thrifty, Transport};
+use gorums_runtime::{AggregateCall, NodeId, Thrifty, Transport};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
+use tests::generated::disk::disk_gorums::methods::Read;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 use tonic::{Code, Status};
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT};
 
 const JOB: Job = Job {
     disk_ms: 5,
@@ -183,4 +185,18 @@ async fn long_polls_do_not_cause_shedding_of_other_methods() {
     });
     let calls = offer(&clients, 0.8, 10, concurrent).await;
     assert_eq!(results(calls).await.1, []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn goodput_holds_when_the_quorum_needs_more_than_the_fast_majority() {
+    let cluster = Cluster::start(Transport::NodeStream, [10; 7]).with_admission_control();
+    let clients = [cluster.client().await];
+    let call = |disk: &DiskConfiguration| {
+        let caller = Caller::new(disk.configuration(), ());
+        let per_node = |job: &Job, node: NodeId| Some(if node.get() > 4 { *job } else { EMPTY });
+        let read = AggregateCall::<Read>::per_node(&caller, JOB, per_node);
+        spawn(read.with_timeout(TIMEOUT).threshold(5).into_future())
+    };
+    let goodput = results(offer(&clients, 2.0, 5, call).await).await.0 / 5.0 / CAPACITY;
+    assert!(goodput >= 0.8, "{goodput}");
 }

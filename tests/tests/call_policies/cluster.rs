@@ -1,8 +1,10 @@
-//! Three replicas with one disk each, behind links with a delay.
+//! Replicas with one disk each, behind links with a delay.
 
+use std::array::from_fn;
 use std::future::{pending, ready};
 use std::io;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -25,6 +27,11 @@ pub(crate) const EMPTY: Job = Job {
     wait_ms: 0,
 };
 pub(crate) const IDS: [NodeId; 3] = [NodeId::new(1), NodeId::new(2), NodeId::new(3)];
+
+/// Returns the ids of a cluster's nodes.
+pub(crate) fn ids<const N: usize>() -> [NodeId; N] {
+    from_fn(|index| NodeId::new(index as u32 + 1))
+}
 
 /// The faults and the history of one replica.
 #[derive(Default)]
@@ -87,16 +94,19 @@ impl DiskReplica for Replica {
     }
 }
 
-pub(crate) struct Cluster {
-    replicas: [Replica; 3],
+pub(crate) struct Cluster<const N: usize = 3> {
+    replicas: [Replica; N],
+    links: [Link; N],
+    dials: Arc<[AtomicUsize; N]>,
     servers: Vec<JoinHandle<()>>,
     builder: ManagerBuilder,
 }
 
-impl Cluster {
-    pub(crate) fn start(transport: Transport, round_trips_ms: [u32; 3]) -> Self {
+impl<const N: usize> Cluster<N> {
+    pub(crate) fn start(transport: Transport, round_trips_ms: [u32; N]) -> Self {
         fastrand::seed(1);
-        let replicas = <[Replica; 3]>::default();
+        let replicas = from_fn(|_| Replica::default());
+        let dials = Arc::new(from_fn(|_| AtomicUsize::new(0)));
         let links = round_trips_ms.map(|ms| Link::new().with_delay(ms * MS / 2));
         let (mut listeners, mut servers) = (Vec::new(), Vec::new());
         for replica in &replicas {
@@ -108,32 +118,50 @@ impl Cluster {
                 served.await.expect("a clean shutdown");
             }));
         }
+        let (paths, counters) = (links.clone(), Arc::clone(&dials));
         let builder = Manager::builder()
-            .nodes(IDS.map(|id| (id, format!("127.0.0.1:{id}"))))
+            .nodes(ids::<N>().map(|id| (id, format!("127.0.0.1:{id}"))))
             .transport(transport)
             .connector(move |address: SocketAddr| {
                 let index = usize::from(address.port()) - 1;
-                let (client, server) = links[index].connect();
+                counters[index].fetch_add(1, Ordering::Relaxed);
+                let (client, server) = paths[index].connect();
                 let accepted = listeners[index].unbounded_send(io::Result::Ok(server));
                 let refused = io::Error::from(io::ErrorKind::ConnectionRefused);
                 ready(accepted.map(|()| client).or(Err(refused)))
             });
         Self {
             replicas,
+            links,
+            dials,
             servers,
             builder,
         }
     }
 
-    pub(crate) fn with_admission_control(mut self) -> Self {
-        self.builder = self.builder.admission_control();
+    pub(crate) fn with_admission_control(self) -> Self {
+        self.configured(ManagerBuilder::admission_control)
+    }
+
+    /// Changes the options of later clients.
+    pub(crate) fn configured(
+        mut self,
+        change: impl FnOnce(ManagerBuilder) -> ManagerBuilder,
+    ) -> Self {
+        self.builder = change(self.builder);
         self
+    }
+
+    /// Connects a new client that has made no call yet.
+    pub(crate) async fn connect(&self) -> (Manager, DiskConfiguration) {
+        let manager = self.builder.clone().connect().await.expect("all are up");
+        let disk = DiskConfiguration::new(manager.configuration());
+        (manager, disk)
     }
 
     /// Connects a new client whose calls have [`TIMEOUT`], and clears the replicas' histories.
     pub(crate) async fn client(&self) -> DiskConfiguration {
-        let manager = self.builder.clone().connect().await.expect("all are up");
-        let disk = DiskConfiguration::new(manager.configuration());
+        let (_, disk) = self.connect().await;
         disk.poll(EMPTY).all().await.expect("all are up");
         self.take_request_counts();
         disk.with_options(CallOptions::new().with_timeout(TIMEOUT))
@@ -147,7 +175,17 @@ impl Cluster {
         self.servers[index].abort();
     }
 
-    pub(crate) fn take_request_counts(&self) -> [usize; 3] {
-        [0, 1, 2].map(|index| std::mem::take(&mut self.replica(index).requests).len())
+    /// Drops all traffic to and from a replica, or stops doing so.
+    pub(crate) fn set_powered_off(&self, index: usize, is_off: bool) {
+        self.links[index].set_paused(is_off);
+        self.links[index].reversed().set_paused(is_off);
+    }
+
+    pub(crate) fn dials(&self, index: usize) -> usize {
+        self.dials[index].load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn take_request_counts(&self) -> [usize; N] {
+        from_fn(|index| std::mem::take(&mut self.replica(index).requests).len())
     }
 }

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use gorums_runtime::quorum::Quorums;
-use gorums_runtime::{CallOptions, Thrifty, Transport};
+use gorums_runtime::{CallOptions, Retry, Thrifty, Transport};
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::on_both;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, ids};
 
 /// Starts a read every 10 ms, expects all to succeed, and returns their sorted latencies.
-async fn read(disk: &DiskConfiguration, thrifty: &Thrifty, calls: u32) -> Vec<Duration> {
+pub(crate) async fn read(disk: &DiskConfiguration, thrifty: &Thrifty, calls: u32) -> Vec<Duration> {
     let calls = (0..calls).map(async |number| {
         sleep(number * 10 * MS).await;
         let start = Instant::now();
@@ -113,4 +113,40 @@ async fn user_order_selects_nodes_and_replacements() {
         call.await.expect("one reply");
         assert_eq!(cluster.take_request_counts(), expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn disagreeing_replies_do_not_wait_for_a_hung_node() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 5]);
+        let disk = cluster.client().await;
+        cluster.replica(2).delay = FOREVER;
+        let thrifty = Thrifty::in_order(&Quorums::majority(ids::<5>()), ids::<5>());
+        let start = Instant::now();
+        let call = disk.read(EMPTY).with_thrifty(&thrifty.hedge_after(20 * MS));
+        let call = call.with_timeout(10 * SECOND).threshold(4);
+        call.await.expect("four are healthy");
+        assert!(start.elapsed() < 30 * MS, "{:?}", start.elapsed());
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_node_is_replaced_before_it_is_retried() {
+    on_both(async |transport| {
+        for (codes, expected) in [
+            ([Code::Unavailable], [1, 1, 1]),
+            ([Code::Aborted], [2, 1, 0]),
+        ] {
+            let cluster = Cluster::start(transport, [2; 3]);
+            let disk = cluster.client().await;
+            cluster.replica(0).failures = vec![Code::Unavailable];
+            let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS).hedge_on(codes);
+            let call = disk.read(EMPTY).with_thrifty(&thrifty);
+            let call = call.with_retry(Retry::attempts(3)).majority();
+            call.await.expect("a majority");
+            assert_eq!(cluster.take_request_counts(), expected);
+        }
+    })
+    .await;
 }

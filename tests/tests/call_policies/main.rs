@@ -1,8 +1,12 @@
-//! Admission control, hedging, retries and stragglers' responses, on a simulated clock.
+//! Admission control, hedging, retries, node health and stragglers, on a simulated clock.
 
 mod admission;
+mod budgets;
 mod cluster;
+mod health;
 mod hedging;
 mod observers;
+mod quorums;
 mod rest;
 mod retries;
+mod shutdown;

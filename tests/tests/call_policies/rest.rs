@@ -1,11 +1,12 @@
 //! The responses that remain after a quorum call is decided.
 
 use futures::StreamExt;
+use gorums_runtime::Retry;
 use tests::on_both;
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, TIMEOUT};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT};
 
 #[tokio::test(start_paused = true)]
 async fn rest_yields_earlier_errors_then_late_replies_or_timeouts() {
@@ -43,6 +44,46 @@ async fn dropping_the_rest_cancels_stragglers_only_with_cancel_rest() {
             assert_eq!(cluster.take_request_counts(), [1; 3]);
             assert_eq!(cluster.replica(2).cancelled, cancelled);
         }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn max_lag_cancels_the_rest_whether_it_is_read_held_or_dropped() {
+    on_both(async |transport| {
+        for read_after in [Some(0), Some(1000), None] {
+            let cluster = Cluster::start(transport, [2; 3]).configured(|it| it.max_lag(100 * MS));
+            let (_manager, disk) = cluster.connect().await;
+            cluster.replica(2).delay = 150 * MS;
+            let call = disk.write(EMPTY).majority().with_rest();
+            let (_, mut rest) = call.await.expect("a majority");
+            sleep(read_after.unwrap_or(80) * MS).await;
+            if read_after.is_some() {
+                let (node, response) = rest.next().await.expect("the straggler");
+                let error = response.expect_err("cancelled");
+                assert!(node == IDS[2] && error.to_string().contains("max_lag"));
+            }
+            drop(rest);
+            sleep(SECOND).await;
+            let node = disk.configuration().node(IDS[2]).expect("a node");
+            let error = node.last_error().expect("cancelled");
+            assert!(error.status.message().contains("max_lag"), "{read_after:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn max_lag_ends_the_retries_of_the_rest() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]).configured(|it| it.max_lag(TIMEOUT));
+        let (_manager, disk) = cluster.connect().await;
+        cluster.replica(2).failures = vec![Code::Unavailable; 100];
+        let call = disk.read(EMPTY).with_retry(Retry::attempts(100)).majority();
+        let (_, mut rest) = call.with_rest().await.expect("a majority");
+        let start = Instant::now();
+        assert!(matches!(rest.next().await, Some((_, Err(_)))));
+        assert_eq!(start.elapsed(), TIMEOUT);
     })
     .await;
 }

@@ -15,6 +15,7 @@ use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, connect, request, wish};
 use tests::spec::Count;
 use tests::{on_both, settle, soon};
+use tonic::Code;
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Server, ServerTlsConfig};
 
@@ -56,6 +57,26 @@ async fn one_server_is_not_a_majority_of_three() {
         let allowed = with_stale_name(&cluster).0.allow_shared_servers();
         let service = connect(allowed, Count(2)).await;
         service.quorum(request(3)).await.expect("it is allowed");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn error_of_one_server_counts_once() {
+    on_both(async |transport| {
+        let cluster = Cluster::start_on(transport, 1);
+        let service = connect(with_stale_name(&cluster).0, Count(2)).await;
+        let panic = || wish(1, Wish::Panic);
+        let unary = service.aggregate(panic()).first().await;
+        let streamed = service.watch(panic()).first().await;
+        for error in [unary, streamed].map(|result| result.expect_err("no reply")) {
+            let count = |code| error.errors().iter().filter(|it| it.code() == code).count();
+            assert_eq!(
+                [Code::Internal, Code::FailedPrecondition].map(count),
+                [1, 1],
+                "{error}"
+            );
+        }
     })
     .await;
 }

@@ -126,3 +126,36 @@ async fn shutdown_reports_messages_lost_while_it_waits() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn shutdown_reports_earlier_losses_although_node_errors_overflowed() {
+    on_both(async |transport| {
+        for kind in [1, 2] {
+            let cluster = Cluster::start_on(transport, 3);
+            let (manager, service) = connect(&cluster).await;
+            let _unread = manager.node_errors();
+            send(&service, kind).await;
+            send(&service, 0).await;
+            settle().await;
+            cluster.network.hang(3);
+            settle().await;
+            for number in 0..2600 {
+                send(&service, if number < 1500 { kind } else { 0 }).await;
+                tokio::task::yield_now().await;
+            }
+            cluster.network.kill(3);
+            settle().await;
+            // A detached message to a node that is known to be down is lost too.
+            send(&service, kind).await;
+            settle().await;
+            let error = manager.shutdown(TIMEOUT).await.expect_err("a loss");
+            assert!(
+                error.one_way() > 1500 && error.node_ids().eq([FAR]),
+                "{error}"
+            );
+            let node = service.configuration().node(FAR).expect("a node");
+            assert_eq!(node.lost_messages(), error.one_way() as u64);
+        }
+    })
+    .await;
+}

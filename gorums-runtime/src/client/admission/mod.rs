@@ -4,6 +4,7 @@ mod limiter;
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::time::Instant;
 
@@ -20,9 +21,17 @@ pub(crate) struct Admission(Mutex<Limiters>);
 
 #[derive(Debug, Default)]
 struct Limiters {
-    by_class: HashMap<CallClass, Arc<Mutex<Limiter>>>,
+    by_class: HashMap<CallClass, Arc<Class>>,
     /// The number of limiters that survived the last eviction.
     retained: usize,
+}
+
+/// The state of one class of calls.
+#[derive(Debug, Default)]
+struct Class {
+    limiter: Mutex<Limiter>,
+    /// The number of replies that decided the latest successful call.
+    quorum_size: AtomicUsize,
 }
 
 /// The calls that share one limit, because their latencies are comparable.
@@ -39,32 +48,37 @@ pub(crate) enum Destination {
     Node(NodeId),
 }
 
-/// An admitted call. Dropping the permit frees its capacity and reports the call's latency.
+/// An admitted call. It frees its capacity and reports its latency once it has enough replies, or else when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Permit {
-    limiter: Arc<Mutex<Limiter>>,
-    ticket: Ticket,
-    missing_replies: usize,
+    class: Arc<Class>,
+    /// `None` once the capacity is freed.
+    ticket: Option<Ticket>,
+    replies: usize,
+    needed_replies: usize,
     last_sender: Option<NodeId>,
 }
 
 impl Admission {
-    /// Admits a call whose latency is the time until `replies` nodes have replied. Returns `None`
-    /// if it must be shed.
+    /// Admits a call, or returns `None` if it must be shed.
+    ///
+    /// Its latency is the time until it has as many replies as the previous call needed, and at most
+    /// `max_replies`.
     pub(crate) fn admit(
         &self,
         class: CallClass,
-        replies: usize,
+        max_replies: usize,
         now: Instant,
         deadline: Deadline,
     ) -> Option<Box<Permit>> {
-        let limiter = self.0.lock().get(class);
+        let class = self.0.lock().get(class);
         let timeout = deadline.instant().map(|at| at - now);
-        let ticket = limiter.lock().acquire(now, timeout)?;
+        let ticket = class.limiter.lock().acquire(now, timeout)?;
         Some(Box::new(Permit {
-            limiter,
-            ticket,
-            missing_replies: replies,
+            needed_replies: class.quorum_size.load(Ordering::Relaxed).min(max_replies),
+            class,
+            ticket: Some(ticket),
+            replies: 0,
             last_sender: None,
         }))
     }
@@ -78,7 +92,7 @@ impl Clone for Admission {
 }
 
 impl Limiters {
-    fn get(&mut self, class: CallClass) -> Arc<Mutex<Limiter>> {
+    fn get(&mut self, class: CallClass) -> Arc<Class> {
         if self.by_class.len() > self.retained + MAX_IDLE_LIMITERS {
             self.by_class
                 .retain(|_, limiter| Arc::strong_count(limiter) > 1);
@@ -89,25 +103,33 @@ impl Limiters {
 }
 
 impl Permit {
-    /// Records a reply. Returns `true` once the permit has enough replies and should be dropped.
-    pub(crate) fn record_reply(&mut self, node: NodeId) -> bool {
+    pub(crate) fn record_reply(&mut self, node: NodeId) {
         self.last_sender = Some(node);
-        self.missing_replies -= 1;
-        self.missing_replies == 0
+        self.replies += 1;
+        if self.replies >= self.needed_replies {
+            self.release(self.last_sender);
+        }
     }
 
     /// Records that the call succeeded with the replies so far.
     pub(crate) fn complete(&mut self) {
-        self.missing_replies = 0;
+        self.class
+            .quorum_size
+            .store(self.replies, Ordering::Relaxed);
+        self.release(self.last_sender);
+    }
+
+    fn release(&mut self, completed_by: Option<NodeId>) {
+        if let Some(ticket) = self.ticket.take() {
+            let mut limiter = self.class.limiter.lock();
+            limiter.release(ticket, Instant::now(), completed_by);
+        }
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        let completed_by = self.last_sender.filter(|_| self.missing_replies == 0);
-        self.limiter
-            .lock()
-            .release(self.ticket, Instant::now(), completed_by);
+        self.release(None);
     }
 }
 

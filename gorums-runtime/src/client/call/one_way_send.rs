@@ -202,14 +202,25 @@ impl PendingSend {
     pub(super) fn detach(mut self) {
         if !self.had_capacity && self.sent.is_empty() {
             let status = self.node.one_way_dropped();
-            self.node.info().observations.meter().drop_call();
+            self.node.health().meter().drop_call();
+            self.node.health().record_loss(1);
             self.node.fail(self.start, status);
             return;
         }
         match &self.cancel {
             // A task must enforce the deadline and report a stream failure.
             Some(CancelHandle::Queued(..)) => self.spawn(),
-            _ => self.cancel = None,
+            // From now on, the task of a plain RPC counts its failure as a loss.
+            _ => {
+                self.sent.close();
+                let info = self.node.info();
+                // A call that is refused during shutdown was never accepted.
+                let was_accepted =
+                    self.cancel.take().is_some() || !(info.is_closed() || info.drain.has_begun());
+                if was_accepted && matches!(self.sent.try_recv(), Ok(Err(_))) {
+                    info.health.record_loss(1);
+                }
+            }
         }
     }
 
@@ -243,7 +254,7 @@ struct Detached {
 impl Detached {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         if ready!(self.sending.poll_sent(cx)).is_err() {
-            self.sending.node.info().drain.record_loss(1);
+            self.sending.node.health().record_loss(1);
         }
         Poll::Ready(())
     }
@@ -253,6 +264,7 @@ impl Drop for Detached {
     fn drop(&mut self) {
         let sending = &mut self.sending;
         if sending.cancel.is_some() && !matches!(sending.sent.try_recv(), Ok(Ok(()))) {
+            sending.node.health().record_loss(1);
             sending
                 .node
                 .fail(sending.start, sending.node.info().ended());
@@ -274,9 +286,9 @@ impl UnconfirmedCall {
     fn end(&mut self, outcome: Result<(), Status>) {
         if let (Some(notifier), Err(status)) = (self.notifier.take(), outcome) {
             let info = self.node.info();
-            let was_sent = !notifier.complete(Err(info.fail(self.start, status)));
-            if was_sent {
-                info.drain.record_loss(1);
+            let is_reported = notifier.complete(Err(info.fail(self.start, status)));
+            if !is_reported {
+                info.health.record_loss(1);
             }
         }
     }

@@ -1,13 +1,12 @@
 //! The state machine of a running quorum call.
 
-use std::collections::HashSet;
 use std::fmt;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use futures::{FutureExt, StreamExt};
+use futures::FutureExt;
 use prost::Message;
 use smallvec::SmallVec;
 use tokio_util::sync::WaitForCancellationFutureOwned;
@@ -15,7 +14,7 @@ use tonic::{Code, Status};
 
 use super::decide::{Decide, Decided, Outstanding, Tally};
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
-use super::node_selection::NodeSelection;
+use super::outage::{self, Outage};
 use super::poll_budget::PollBudget;
 use super::quorum::QuorumCall;
 use super::replies::{Replies, ReplyLimitExceeded};
@@ -23,8 +22,10 @@ use super::responses::RunningResponses;
 use super::rest::Rest;
 use super::stub::CallArgs;
 use crate::client::fan_out::{
-    CallKind, CallScope, FanOut, INLINE_NODES, NodeResponse, PerNode, Recipients,
+    CallKind, CallScope, FanOut, INLINE_NODES, NodeResponse, NodeState, PerNode, Progress,
+    Recipients, Target,
 };
+use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::rpc::{CallOutcome, NodeId, Transport};
 use crate::util::{catch_panic, debug_fields};
@@ -125,17 +126,11 @@ pub(super) struct RunningCall<M: Decide<Q>, Q> {
     errors: Vec<NodeError>,
     /// The nodes that will send no more replies.
     lost: Vec<NodeId>,
-    /// Set only for thrifty calls.
-    selection: Option<Box<ThriftyCall<M::Request>>>,
+    per_node: Option<PerNode<M::Request>>,
+    outage: Option<Arc<Outage>>,
     /// `None` for node streams, which fail their requests when the manager closes.
     closing: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     cancel_rest: bool,
-}
-
-/// The state that a thrifty call needs to contact more nodes.
-struct ThriftyCall<Request> {
-    selection: NodeSelection,
-    per_node: Option<PerNode<Request>>,
 }
 
 /// The decision of a call, or the reason that it has none.
@@ -145,15 +140,11 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
     /// Sends the requests. A thrifty call defers this to its first poll.
     fn start(call: QuorumCall<M, Q>) -> Result<Self, QuorumCallError> {
         let method = M::DESCRIPTOR.full_name();
-        let fail = |fan_out: &mut FanOut<M::Reply>, cause: Undecided| {
-            fan_out.scope.end(cause.kind.into());
-            QuorumCallError::new(method, cause, 0, Vec::new()).with_contacted(fan_out.contacted())
-        };
         let QuorumCall { args, spec } = call;
         let CallArgs {
             configuration,
             mut request,
-            mut per_node,
+            per_node,
             mut options,
         } = args;
         let configuration = configuration.prepare_call(&M::DESCRIPTOR, &mut options);
@@ -163,93 +154,70 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         scope
             .admit::<M>(kind, &mut request, &mut options)
             .map_err(|rejection| QuorumCallError::rejected(method, &rejection, kind))?;
-        let cancel_rest = options.cancel_rest;
-        let size = configuration.size();
-        let thrifty = options.thrifty.take();
-        let selection = thrifty
-            .map(|thrifty| NodeSelection::new(thrifty, configuration.clone(), scope.deadline));
-        let mut fan_out = FanOut::new::<M>(configuration, options, scope);
+        let (cancel_rest, observes_failures) = (options.cancel_rest, options.observes_failures);
+        let (size, is_thrifty) = (configuration.size(), options.thrifty.is_some());
+        let outage = Outage::among(configuration.as_slice());
+        let closing = (configuration.transport() == Transport::Grpc)
+            .then(|| Box::pin(configuration.tasks().closed().clone().cancelled_owned()));
+        let fan_out = FanOut::new::<M>(Target::Configuration(configuration), options, scope);
         let mut replies = if M::DESCRIPTOR.streams_replies() {
             Replies::streaming(size, fan_out.reply_limit())
         } else {
             Replies::of(size)
         };
-        let mut lost = Vec::new();
-        if selection.is_none() {
-            lost =
-                catch_panic(|| fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All))
-                    .map_err(|panicked| fail(&mut fan_out, panicked.into()))?;
-            replies.skip(lost.len());
-            let rest = Outstanding::new(fan_out.len(), &lost);
-            if !M::reachable(&spec, &replies, &rest) {
-                return Err(fail(&mut fan_out, QuorumCallErrorKind::Incomplete.into()));
-            }
-        }
-        let nodes = fan_out.configuration();
-        let closing = (nodes.transport() == Transport::Grpc)
-            .then(|| Box::pin(nodes.tasks().closed().clone().cancelled_owned()));
-        let selection = selection.map(|selection| {
-            Box::new(ThriftyCall {
-                selection,
-                per_node,
-            })
-        });
-        Ok(Self {
+        replies.prepare(outage.clone(), observes_failures);
+        let mut call = Self {
             spec,
             request,
             fan_out,
             replies,
             nodes: Nodes::new(),
             errors: Vec::new(),
-            lost,
-            selection,
+            lost: Vec::new(),
+            per_node,
+            outage,
             closing,
             cancel_rest,
-        })
-    }
-
-    /// Contacts more nodes of a thrifty call, and replaces any that `per_node` skips.
-    #[cold]
-    fn contact(&mut self, mut nodes: Vec<usize>) {
-        let Some(ThriftyCall {
-            selection,
-            per_node,
-        }) = self.selection.as_deref_mut()
-        else {
-            return;
         };
-        while !nodes.is_empty() {
-            selection.contacted(&nodes);
-            let next = Recipients::At(&nodes);
-            let skipped = self
-                .fan_out
-                .contact::<M>(&self.request, per_node.as_mut(), next);
-            self.replies.skip(skipped.len());
-            nodes.clear();
-            for node in skipped {
-                self.lost.push(node);
-                // The result of the last iteration accounts for all skipped nodes.
-                nodes = selection.lost(node, None);
+        if !is_thrifty {
+            if let Err(cause) = call.contact(Recipients::All) {
+                let scope = &mut call.fan_out.scope;
+                scope.end(cause.kind.into());
+                let error = QuorumCallError::new(method, cause, 0, Vec::new());
+                return Err(error.with_contacted(call.fan_out.contacted()));
             }
+            call.per_node = None;
         }
+        Ok(call)
     }
 
-    /// Contacts the initial quorum of a thrifty call, or else all remaining nodes. Returns whether
-    /// there were any.
-    fn contact_next(&mut self) -> bool {
-        let selection = self.selection.as_deref();
-        let next = selection.map(|it| it.selection.next()).unwrap_or_default();
-        let any = !next.is_empty();
-        self.contact(next);
-        any
+    /// Sends the request to `nodes`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the per-node function panics, or if the call cannot be decided any more.
+    #[inline]
+    fn contact(&mut self, nodes: Recipients<'_>) -> Result<(), Undecided> {
+        let (request, per_node) = (&self.request, self.per_node.as_mut());
+        let skipped = catch_panic(|| self.fan_out.contact::<M>(request, per_node, nodes))?;
+        self.replies.skip(skipped.len());
+        self.lost.extend(skipped);
+        self.check_reachable()
     }
 
-    /// Returns whether the call can still be decided.
-    fn is_reachable(&self) -> bool {
-        let selection = self.selection.as_deref();
-        let rest = selection.map_or(0, |it| it.selection.rest().len());
-        let rest = Outstanding::new(self.fan_out.len() + rest, &self.lost);
-        M::reachable(&self.spec, &self.replies, &rest)
+    /// Returns an error if the remaining nodes cannot decide the call.
+    #[inline]
+    fn check_reachable(&self) -> Result<(), Undecided> {
+        let nodes = self.fan_out.pending() + self.fan_out.count(NodeState::NotContacted);
+        if M::reachable(
+            &self.spec,
+            &self.replies,
+            &Outstanding::new(nodes, &self.lost),
+        ) {
+            Ok(())
+        } else {
+            Err(self.undecided().into())
+        }
     }
 
     /// Processes responses. Those that are ready when the deadline passes or the manager closes
@@ -257,22 +225,18 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End<M::Output>> {
         let mut budget = PollBudget::default();
         let must_yield = loop {
-            match self.fan_out.poll_next_unpin(cx) {
-                Poll::Ready(Some((node, arrived))) => {
-                    if let Some(end) = self.process(node, arrived, &mut budget) {
-                        return Poll::Ready(end);
-                    }
+            let end = match self.fan_out.poll_progress(cx) {
+                Poll::Ready(Progress::Response(node, response)) => {
+                    self.process(node, response, &mut budget)
                 }
-                Poll::Ready(None) => match catch_panic(|| self.contact_next()) {
-                    Ok(true) if self.is_reachable() => {}
-                    Ok(_) => return Poll::Ready(Err(self.undecided().into())),
-                    Err(panicked) => return Poll::Ready(Err(panicked.into())),
-                },
-                Poll::Pending => match self.poll_late(cx) {
-                    Poll::Ready(Ok(())) => {}
-                    Poll::Ready(Err(cause)) => return Poll::Ready(Err(cause)),
-                    Poll::Pending => break false,
-                },
+                Poll::Ready(Progress::Contact(nodes)) => {
+                    self.contact(Recipients::At(&nodes)).err().map(Err)
+                }
+                Poll::Ready(Progress::Done) => Some(Err(self.undecided().into())),
+                Poll::Pending => break false,
+            };
+            if let Some(end) = end {
+                return Poll::Ready(end);
             }
             if budget.is_exhausted() {
                 break true;
@@ -297,17 +261,6 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         Poll::Pending
     }
 
-    /// Waits until nodes are late, then sends hedged requests.
-    #[inline]
-    fn poll_late(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Undecided>> {
-        let Some(thrifty) = self.selection.as_deref_mut() else {
-            return Poll::Pending;
-        };
-        let nodes = ready!(thrifty.selection.poll_late(cx));
-        let contacted = catch_panic(|| self.contact(nodes));
-        Poll::Ready(contacted.map_err(Undecided::from))
-    }
-
     /// Processes one response. Returns `Some` if it ends the call.
     fn process(
         &mut self,
@@ -317,12 +270,9 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
     ) -> Option<End<M::Output>> {
         let reply = match arrived {
             Ok(Some(reply)) => reply,
-            Ok(None) => return self.lose(node, None),
+            Ok(None) => return self.lose(node),
             Err(error) => return self.fail(error),
         };
-        if let Some(thrifty) = &mut self.selection {
-            thrifty.selection.replied(node);
-        }
         let mut bytes = 0;
         if M::DESCRIPTOR.streams_replies() {
             bytes = reply.encoded_len();
@@ -336,7 +286,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
                     "too many buffered replies from the node: the limit is {} replies or {} bytes (reply_limit)",
                     limit.messages, limit.bytes
                 ));
-                let error = self.fan_out.fail_node(node, status)?;
+                let error = self.fan_out.reject_stream(node, status)?;
                 return self.fail(error);
             }
         }
@@ -352,7 +302,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
 
     /// Processes a node's error. Returns `Some` if it ends the call.
     fn fail(&mut self, error: NodeError) -> Option<End<M::Output>> {
-        let (node, code) = (error.node_id(), error.code());
+        let node = error.node_id();
         self.errors.push(error);
         // Errors caused by the deadline or a closed manager must not decide the call.
         if self.replies.fail(node)
@@ -361,20 +311,13 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         {
             return Some(end);
         }
-        self.lose(node, Some(code))
+        self.lose(node)
     }
 
-    /// Records that a node will send no more replies, with `code` if it failed. Returns `Some` if
-    /// that ends the call.
-    fn lose(&mut self, node: NodeId, code: Option<Code>) -> Option<End<M::Output>> {
+    /// Records that a node will send no more replies. Returns `Some` if that ends the call.
+    fn lose(&mut self, node: NodeId) -> Option<End<M::Output>> {
         self.lost.push(node);
-        if let Some(thrifty) = &mut self.selection {
-            let nodes = thrifty.selection.lost(node, code);
-            if let Err(panicked) = catch_panic(|| self.contact(nodes)) {
-                return Some(Err(panicked.into()));
-            }
-        }
-        (!self.is_reachable()).then(|| Err(self.undecided().into()))
+        self.check_reachable().err().map(Err)
     }
 
     /// Returns the error kind for a call that the remaining nodes cannot decide.
@@ -382,45 +325,48 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
     /// A deadline or a closed manager also fails the nodes, and their errors may arrive before the
     /// call notices the cause itself.
     fn undecided(&self) -> QuorumCallErrorKind {
-        if self.fan_out.configuration().tasks().is_closed() {
+        if self.fan_out.tasks().is_closed() {
             return QuorumCallErrorKind::Closed;
         }
         let late = |error: &NodeError| error.code() == Code::DeadlineExceeded;
-        if self.fan_out.scope.deadline.has_passed() && self.errors.iter().any(late) {
+        // A thrifty call contacts no more nodes after its deadline.
+        let is_cut_short = || self.fan_out.count(NodeState::NotContacted) > 0;
+        if self.fan_out.scope.deadline.has_passed()
+            && (self.errors.iter().any(late) || is_cut_short())
+        {
             return QuorumCallErrorKind::DeadlineExceeded;
         }
         QuorumCallErrorKind::Incomplete
     }
 
-    /// Returns the contacted nodes that have neither replied nor failed.
-    fn unanswered(&self) -> Vec<NodeId> {
-        let selection = self.selection.as_deref();
-        let rest = selection.map(|it| it.selection.rest()).unwrap_or_default();
-        let nodes = self.fan_out.configuration();
-        let rest = rest.into_iter().map(|index| nodes.node_at(index).id());
-        let ended = self.nodes.iter().chain(&self.lost).copied();
-        let others: HashSet<NodeId> = ended.chain(rest).collect();
-        let nodes = nodes.node_ids();
-        nodes.filter(|node| !others.contains(node)).collect()
+    fn end(&mut self, end: End<M::Output>) -> Result<(M::Output, Nodes), QuorumCallError> {
+        let value = end.map_err(|cause| self.end_undecided(cause))?;
+        self.expedite_if_critical();
+        if self.cancel_rest {
+            self.fan_out.cancel_rest();
+        } else {
+            self.fan_out.detach(None);
+        }
+        self.fan_out.scope.end(CallOutcome::Decided);
+        Ok((value, std::mem::take(&mut self.nodes)))
     }
 
-    fn end(&mut self, end: End<M::Output>) -> Result<(M::Output, Nodes), QuorumCallError> {
-        match end {
-            Ok(value) => {
-                if !self.cancel_rest {
-                    self.fan_out.detach();
-                }
-                self.fan_out.scope.end(CallOutcome::Decided);
-                Ok((value, std::mem::take(&mut self.nodes)))
-            }
-            Err(cause) => Err(self.end_undecided(cause)),
+    /// Expedites reconnection if the decided call had no node to spare.
+    #[inline]
+    fn expedite_if_critical(&self) {
+        if let Some(outage) = &self.outage {
+            outage.expedite_if_critical(
+                self.fan_out.nodes(),
+                self.nodes.len() + self.fan_out.count(NodeState::Skipped),
+            );
         }
     }
 
     #[cold]
     fn end_undecided(&mut self, cause: Undecided) -> QuorumCallError {
-        self.fan_out.expedite_reconnects();
-        let unanswered = self.unanswered();
+        outage::expedite(self.fan_out.nodes());
+        let unanswered = self.fan_out.nodes_in(NodeState::is_unanswered);
+        let unanswered = unanswered.map(Node::id).collect();
         if cause.kind == QuorumCallErrorKind::DeadlineExceeded {
             self.errors.extend(self.fan_out.cancel_all(None));
         }
@@ -444,12 +390,10 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
             call.poll(cx).map_err(|cause| call.end_undecided(cause))
         });
         let value = decision.await?;
-        call.fan_out.scope.end_with_rest();
-        let rest = Rest {
-            errors: call.errors.into(),
-            stragglers: Box::new(RunningResponses::new::<M>(call.fan_out)),
-            cancel_on_drop: call.cancel_rest,
-        };
+        call.expedite_if_critical();
+        call.fan_out.decide();
+        let stragglers = RunningResponses::new::<M>(call.fan_out);
+        let rest = Rest::new(call.errors, stragglers, call.cancel_rest);
         Ok((value, rest))
     }
 }

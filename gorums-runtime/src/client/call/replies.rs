@@ -1,9 +1,11 @@
 //! The collection of replies that is passed to a quorum function.
 
 use std::collections::{HashMap, HashSet, VecDeque};
+use std::sync::Arc;
 
 use gorums_quorum::{NodeSet, QuorumSystem, Universe};
 
+use super::outage::Outage;
 use crate::client::options::BufferedReplies;
 use crate::rpc::NodeId;
 use crate::wire::Capacity;
@@ -60,6 +62,8 @@ pub struct Replies<T> {
     senders: Option<Box<Senders>>,
     /// The requirement that the last quorum check did not meet.
     shortage: Option<Shortage>,
+    /// Set if nodes were demoted at the start of the call.
+    outage: Option<Arc<Outage>>,
 }
 
 /// A quorum requirement that the replies did not meet.
@@ -108,6 +112,7 @@ impl<T> Replies<T> {
             streams: None,
             senders: None,
             shortage: None,
+            outage: None,
         }
     }
 
@@ -121,6 +126,20 @@ impl<T> Replies<T> {
                 nodes: HashMap::new(),
             })),
             ..Self::of(nodes)
+        }
+    }
+
+    /// Prepares the collection for a call that starts during `outage`.
+    pub(super) fn prepare(&mut self, outage: Option<Arc<Outage>>, observes_failures: bool) {
+        self.outage = outage;
+        self.observes_failures = observes_failures;
+    }
+
+    /// Tells the call's outage, if any, that the replies form a quorum of `system`.
+    #[inline]
+    fn assess_outage(&self, system: &(impl QuorumSystem<Node = NodeId> + ?Sized)) {
+        if let Some(outage) = &self.outage {
+            outage.assess(system);
         }
     }
 
@@ -143,20 +162,22 @@ impl<T> Replies<T> {
     ///
     /// A quorum function normally runs only after a reply. Once it has called this method, it also
     /// runs after each later failure in the same call, so that it can decide early. In that case,
-    /// [`latest`](Self::latest) returns a reply that the function has already seen.
+    /// [`latest`](Self::latest) returns a reply that the function has already seen. To run it on
+    /// failures before the first reply as well, use [`observe_failures`](crate::CallOptions::observe_failures).
     ///
     /// ```
     /// use gorums_runtime::{NodeId, Replies};
     ///
     /// /// Whether a majority grants the lock. `false` as soon as too many have refused or failed.
     /// fn lock_qf(replies: &mut Replies<bool>) -> Option<bool> {
+    ///     let nodes = replies.asked() + replies.skipped();
+    ///     let majority = nodes / 2 + 1;
     ///     let granted = replies.messages().filter(|granted| **granted).count();
-    ///     let lost = replies.len() - granted + replies.failed().len();
-    ///     let majority = replies.asked() / 2 + 1;
     ///     if granted >= majority {
     ///         return Some(true);
     ///     }
-    ///     (replies.asked() - lost < majority).then_some(false)
+    ///     let lost = replies.len() - granted + replies.failed().len() + replies.skipped();
+    ///     (nodes - lost < majority).then_some(false)
     /// }
     ///
     /// let mut replies = Replies::of(3);
@@ -213,6 +234,9 @@ impl<T> Replies<T> {
     pub fn form(&mut self, system: &(impl QuorumSystem<Node = NodeId> + ?Sized)) -> bool {
         let universe = system.universe();
         let is_quorum = system.is_quorum(self.senders(universe));
+        if is_quorum {
+            self.assess_outage(system);
+        }
         // If replies were taken, the nodes that replied may still be a quorum.
         let is_short = !is_quorum && self.replies.len() == self.arrived;
         self.shortage = is_short.then(|| Shortage::Quorum(universe.len()));
@@ -258,7 +282,10 @@ impl<T> Replies<T> {
                 agreeing.insert(position);
             }
         }
-        system.is_quorum(&agreeing).then_some(agreed)
+        system.is_quorum(&agreeing).then(|| {
+            self.assess_outage(system);
+            agreed
+        })
     }
 
     /// Returns the set of senders, updating the cache with any new replies.

@@ -7,10 +7,11 @@ use futures::{Stream, StreamExt};
 use prost::Message;
 use tonic::{Code, Status};
 
+use super::outage::Outage;
 use super::poll_budget::PollBudget;
 use super::replies::Replies;
 use super::stub::CallArgs;
-use crate::client::fan_out::{CallKind, CallScope, FanOut, Recipients};
+use crate::client::fan_out::{CallKind, CallScope, FanOut, NodeState, Recipients, Target};
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
@@ -57,7 +58,12 @@ use crate::util::{catch_panic, debug_fields};
 /// Waiting for the next item is cancel safe. Dropping the stream cancels the pending requests; use
 /// [`let_go`](Self::let_go) to keep them running.
 #[must_use = "a call does nothing until its stream is polled"]
-pub struct Responses<M: Method>(ResponsesState<M>);
+pub struct Responses<M: Method> {
+    state: ResponsesState<M>,
+    /// The size of the configuration.
+    nodes: usize,
+    skipped: usize,
+}
 
 #[expect(
     clippy::large_enum_variant,
@@ -76,18 +82,24 @@ pub(super) struct RunningResponses<R> {
     streams_replies: bool,
     /// Whether a node failed because of the deadline.
     late: bool,
+    /// Whether the responses decide the call, instead of being its rest.
+    is_undecided: bool,
     budget: PollBudget,
 }
 
 /// A node's reply or error.
-type Response<R> = (NodeId, Result<R, NodeError>);
+pub(super) type Response<R> = (NodeId, Result<R, NodeError>);
 
 /// The next item of a running call, or the errors of the pending nodes if the call was aborted.
 type Next<R> = Result<Option<Response<R>>, Vec<NodeError>>;
 
 impl<M: Method> Responses<M> {
     pub(super) fn new(call: CallArgs<M::Request>) -> Self {
-        Self(ResponsesState::Ready(Some(Box::new(call))))
+        Self {
+            nodes: call.configuration.size(),
+            skipped: 0,
+            state: ResponsesState::Ready(Some(Box::new(call))),
+        }
     }
 
     /// Filters out errors, leaving only successful replies.
@@ -105,8 +117,9 @@ impl<M: Method> Responses<M> {
     /// Lets the pending requests continue in the background, as after a decided quorum call.
     #[doc(alias = "detach")]
     pub fn let_go(self) {
-        if let ResponsesState::Running(mut running) = self.0 {
-            running.fan_out.detach();
+        if let ResponsesState::Running(mut running) = self.state {
+            running.expedite_reconnects();
+            running.fan_out.detach(None);
             running.end(CallOutcome::Decided);
         }
     }
@@ -118,6 +131,7 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
             fan_out,
             streams_replies: M::DESCRIPTOR.streams_replies(),
             late: false,
+            is_undecided: false,
             budget: PollBudget::default(),
         }
     }
@@ -141,15 +155,19 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
         scope
             .admit::<M>(kind, &mut request, &mut options)
             .map_err(|rejection| rejection.errors(kind))?;
-        let mut fan_out = FanOut::new::<M>(configuration, options, scope);
+        options.thrifty = None;
+        let mut fan_out = FanOut::new::<M>(Target::Configuration(configuration), options, scope);
         if let Err(panic) =
             catch_panic(|| fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All))
         {
             fan_out.scope.end(CallOutcome::Panicked);
             let error = |node: &Node| node.info().error(Status::internal(panic.to_string()));
-            return Err(fan_out.configuration().nodes().map(error).collect());
+            return Err(fan_out.nodes().iter().map(error).collect());
         }
-        Ok(Self::new::<M>(fan_out))
+        Ok(Self {
+            is_undecided: true,
+            ..Self::new::<M>(fan_out)
+        })
     }
 
     /// Polls for the next response. Responses that are ready when the deadline passes still count.
@@ -164,8 +182,9 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
-        while let Poll::Ready(next) = self.fan_out.poll_next_unpin(cx) {
+        while let Poll::Ready(next) = self.fan_out.poll_response(cx) {
             let Some((node, arrived)) = next else {
+                self.expedite_reconnects();
                 self.end(if self.late {
                     CallOutcome::DeadlineExceeded
                 } else {
@@ -196,6 +215,17 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
         Poll::Ready(Err(self.end_late()))
     }
 
+    /// Expedites reconnection if the caller has needed the reply of every healthy node.
+    fn expedite_reconnects(&self) {
+        let nodes = self.fan_out.nodes();
+        if self.is_undecided
+            && let Some(outage) = Outage::among(nodes)
+        {
+            let replied = |state| matches!(state, NodeState::Answered | NodeState::Streaming);
+            outage.expedite_if_critical(nodes, self.fan_out.nodes_in(replied).count());
+        }
+    }
+
     fn end(&mut self, outcome: CallOutcome) {
         self.fan_out.scope.end(outcome);
     }
@@ -216,14 +246,15 @@ impl<M: Method> Stream for Responses<M> {
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         loop {
-            let errors = match &mut self.0 {
+            let errors = match &mut self.state {
                 ResponsesState::Ready(call) => {
                     let Some(call) = call.take() else {
                         return Poll::Ready(None);
                     };
                     match RunningResponses::start::<M>(*call) {
                         Ok(running) => {
-                            self.0 = ResponsesState::Running(running);
+                            self.skipped = running.fan_out.count(NodeState::Skipped);
+                            self.state = ResponsesState::Running(running);
                             continue;
                         }
                         Err(errors) => errors,
@@ -238,7 +269,7 @@ impl<M: Method> Stream for Responses<M> {
                     return Poll::Ready(next.map(|error| (error.node_id(), Err(error))));
                 }
             };
-            self.0 = ResponsesState::Finished(errors);
+            self.state = ResponsesState::Finished(errors);
         }
     }
 }
@@ -252,10 +283,23 @@ pub struct SuccessfulResponses<M: Method>(Responses<M>);
 impl<M: Method> SuccessfulResponses<M> {
     /// Collects `n` replies, or fewer if the other nodes fail. The pending requests continue in the
     /// background.
-    pub async fn collect_n(mut self, n: usize) -> Replies<M::Reply> {
-        let replies: Vec<_> = self.by_ref().take(n).collect().await;
-        self.0.let_go();
-        replies.into_iter().collect()
+    ///
+    /// Unlike the result of [`StreamExt::collect`], these replies know their configuration, so
+    /// [`Replies::is_majority`] refers to all its nodes.
+    pub async fn collect_n(self, n: usize) -> Replies<M::Reply> {
+        let mut responses = self.0;
+        let mut replies = Replies::of(responses.nodes);
+        while replies.len() < n
+            && let Some((node, response)) = responses.next().await
+        {
+            match response {
+                Ok(reply) => replies.extend([(node, reply)]),
+                Err(_) => _ = replies.fail(node),
+            }
+        }
+        replies.skip(responses.skipped);
+        responses.let_go();
+        replies
     }
 }
 

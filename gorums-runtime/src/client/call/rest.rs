@@ -1,15 +1,20 @@
 //! The responses that did not contribute to the decision of a quorum call.
 
 use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
-use futures::Stream;
+use futures::{FutureExt, Stream};
 use prost::Message;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use tonic::Status;
 
-use super::responses::RunningResponses;
+use super::responses::{Response, RunningResponses};
+use crate::client::fan_out::NodeState;
 use crate::client::node_state::NodeError;
-use crate::rpc::NodeId;
+use crate::rpc::{Deadline, DeadlineTimer};
 use crate::util::debug_fields;
 
 /// A stream of the remaining responses to a decided quorum call. Created by
@@ -20,44 +25,127 @@ use crate::util::debug_fields;
 /// appear.
 ///
 /// The stragglers keep the call's deadline, retries and interceptors, but are no longer cancelled
-/// with a parent call. Poll the stream promptly, because retries and requests over plain gRPC make
-/// progress only while it is polled. Give the call a timeout, because the manager's limits on
-/// stragglers apply only once the stream is dropped.
+/// with a parent call. They run in the background, whether or not the stream is polled. A node that
+/// has not replied within [`max_lag`](crate::ManagerBuilder::max_lag) of the decision is cancelled,
+/// and appears with that error. Set `max_lag` or a timeout, because the manager's limit on the
+/// number of stragglers applies only once the stream is dropped.
 ///
 /// # Cancel safety
 ///
 /// Waiting for the next item is cancel safe. If the stream is dropped, the pending requests
-/// continue in the background, unless the call has [`cancel_rest`](crate::QuorumCall::cancel_rest).
+/// continue without further retries, unless the call has
+/// [`cancel_rest`](crate::QuorumCall::cancel_rest).
 pub struct Rest<R: Message + Default + 'static> {
-    pub(super) errors: VecDeque<NodeError>,
-    pub(super) stragglers: Box<RunningResponses<R>>,
-    pub(super) cancel_on_drop: bool,
+    errors: VecDeque<NodeError>,
+    responses: mpsc::Receiver<Response<R>>,
 }
 
-impl<R: Message + Default + 'static> Stream for Rest<R> {
-    type Item = (NodeId, Result<R, NodeError>);
-
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        if self.errors.is_empty() {
-            match ready!(self.stragglers.poll_next(cx)) {
-                Ok(next) => return Poll::Ready(next),
-                Err(timeouts) => self.errors = timeouts.into(),
-            }
+impl<R: Message + Default + 'static> Rest<R> {
+    /// Moves the stragglers of a call that was just decided to a task.
+    pub(super) fn new(
+        errors: Vec<NodeError>,
+        stragglers: RunningResponses<R>,
+        cancel_rest: bool,
+    ) -> Self {
+        let nodes = stragglers.fan_out.nodes();
+        // Each node of a unary call responds once, so only reply streams can fill the channel.
+        let (sender, responses) = mpsc::channel(nodes.len() + 1);
+        let max_lag = nodes
+            .first()
+            .and_then(|node| node.straggler_policy().max_lag);
+        let runtime = stragglers.fan_out.tasks().runtime().clone();
+        let decided_at = Instant::now();
+        let task = RestTask {
+            stragglers,
+            sender,
+            decided_at,
+            lag: Deadline::since(decided_at, max_lag).timer(),
+            cancel_rest,
+        };
+        if task.stragglers.fan_out.pending() > 0 {
+            runtime.spawn(Box::new(task).run());
         }
-        let error = self.errors.pop_front();
-        Poll::Ready(error.map(|error| (error.node_id(), Err(error))))
+        Self {
+            errors: errors.into(),
+            responses,
+        }
     }
 }
 
-impl<R: Message + Default + 'static> Drop for Rest<R> {
-    fn drop(&mut self) {
-        if !self.cancel_on_drop {
-            self.stragglers.fan_out.detach();
+impl<R: Message + Default + 'static> Stream for Rest<R> {
+    type Item = Response<R>;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        match self.errors.pop_front() {
+            Some(error) => Poll::Ready(Some((error.node_id(), Err(error)))),
+            None => self.responses.poll_recv(cx),
         }
     }
 }
 
 debug_fields!([R: Message + Default + 'static] Rest<R>, |it| {
     errors: it.errors,
-    pending: it.stragglers.fan_out.len(),
+    unread: it.responses.len(),
 });
+
+/// The task that drives the stragglers of a [`Rest`].
+struct RestTask<R: Message + Default + 'static> {
+    stragglers: RunningResponses<R>,
+    sender: mpsc::Sender<Response<R>>,
+    decided_at: Instant,
+    lag: DeadlineTimer,
+    cancel_rest: bool,
+}
+
+impl<R: Message + Default + 'static> RestTask<R> {
+    async fn run(mut self: Box<Self>) {
+        let sender = self.sender.clone();
+        let forward = async {
+            while let Some(responses) = poll_fn(|cx| self.poll_responses(cx)).await {
+                for response in responses {
+                    // The other branch notices if the stream is dropped.
+                    let _ = sender.send(response).await;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = sender.closed() => {}
+            () = forward => {}
+        }
+    }
+
+    /// Polls for the next responses. Returns `None` once all nodes have ended.
+    fn poll_responses(&mut self, cx: &mut Context<'_>) -> Poll<Option<Vec<Response<R>>>> {
+        let errors = match self.stragglers.poll_next(cx) {
+            Poll::Ready(Ok(next)) => return Poll::Ready(next.map(|response| vec![response])),
+            Poll::Ready(Err(timeouts)) => timeouts,
+            Poll::Pending if self.lag.poll_unpin(cx).is_pending() => return Poll::Pending,
+            Poll::Pending => {
+                self.lag = DeadlineTimer::Never;
+                let fan_out = &mut self.stragglers.fan_out;
+                let status = fan_out.nodes()[0].straggler_policy().lag_exceeded();
+                fan_out.cancel_if(NodeState::is_unanswered, Some(&status))
+            }
+        };
+        let errors = errors.into_iter().map(|it| (it.node_id(), Err(it)));
+        Poll::Ready(Some(errors.collect()))
+    }
+}
+
+impl<R: Message + Default + 'static> Drop for RestTask<R> {
+    fn drop(&mut self) {
+        let fan_out = &mut self.stragglers.fan_out;
+        if !self.sender.is_closed() {
+            // Nodes are still pending only if the manager's runtime has shut down.
+            let status = Status::unavailable("the manager is closed");
+            for error in fan_out.cancel_all(Some(&status)) {
+                let _ = self.sender.try_send((error.node_id(), Err(error)));
+            }
+        } else if self.cancel_rest {
+            fan_out.cancel_rest();
+        } else {
+            fan_out.detach(Some(self.decided_at));
+        }
+    }
+}

@@ -1,30 +1,25 @@
 //! Calls to one node.
 
 use std::future::poll_fn;
-use std::pin::{Pin, pin};
-use std::sync::Arc;
+use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use futures::future::{self, BoxFuture, Either, Ready};
 use futures::stream::BoxStream;
 use futures::{FutureExt, Stream, StreamExt};
-use tokio::time::Instant;
+use prost::Message;
 use tonic::Status;
 
 use super::not_a_future::not_a_future;
 use super::stub::NodeCaller;
 use super::task::CallTask;
-use crate::client::fan_out::{Attempts, CallKind, CallScope, retry_id};
-use crate::client::grpc::{EncodedRequest, upload};
-use crate::client::nested::{BlockingCall, ParentCancelled};
+use crate::client::fan_out::{CallKind, CallScope, FanOut, Recipients, Target};
+use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, option_methods};
-use crate::client::stream::{Event, EventBatch, Origin, ReplyChannel, Request};
-use crate::rpc::status::never_sent;
-use crate::rpc::{AnyMessage, CallOutcome, Envelope, Method, Transport, decode};
+use crate::rpc::{AnyMessage, CallOutcome, Method};
 use crate::util::{Mutex, Panicked, debug_fields};
-use crate::wire::{CallNumber, MessageHeader};
 
 /// A call to one node that has not started. Configure it, then await it.
 ///
@@ -136,132 +131,61 @@ impl<M: Method> NodeCall<M> {
     }
 
     async fn run(self) -> Outcome<M> {
+        let mut fan_out = self.begin()?;
+        poll_fn(|cx| poll_outcome(&mut fan_out, cx)).await
+    }
+
+    /// Admits the call and sends its request.
+    fn begin(self) -> Result<FanOut<M::Reply>, NodeError> {
         let Self {
-            mut node,
+            node,
             mut request,
-            mut stream,
+            stream,
             mut options,
         } = self;
-        node = node.prepare_call(&M::DESCRIPTOR, &mut options);
+        let node = node.prepare_call(&M::DESCRIPTOR, &mut options);
         let kind = CallKind::Node(&node);
         let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &options);
-        {
-            let _span = scope.enter();
-            scope
-                .admit::<M>(kind, &mut request, &mut options)
-                .map_err(|rejection| rejection.error(&node))?;
-        }
-        let is_upload = stream.is_some();
-        let (mut sent, deadline) = (scope.started_at, scope.deadline);
-        let mut attempts = options
-            .retry_for(&M::DESCRIPTOR)
-            .map(|policy| Box::new(Attempts::new(policy)));
-        let mut envelope = Envelope::with_timeout::<M>(options.metadata, deadline, sent);
-        let mut number = node.stream().call_ids().call();
-        let mut outcome = loop {
-            let outcome = {
-                let is_on_stream = !is_upload && node.transport() == Transport::NodeStream;
-                let mut call = pin!(if is_on_stream {
-                    Either::Left(exchange_on_stream::<M>(&node, number, &request, &envelope))
-                } else {
-                    // Boxed, because this future would make every call several times larger.
-                    Either::Right(exchange::<M>(&node, stream.take(), &request, &envelope).boxed())
-                });
-                // `tokio::select!` yields without sending the request if the task's cooperative budget
-                // is exhausted, which would let later calls overtake this one.
-                poll_fn(|cx| {
-                    let _span = scope.enter();
-                    if let Poll::Ready(outcome) = call.as_mut().poll(cx) {
-                        return Poll::Ready(outcome);
-                    }
-                    if scope.poll_deadline(cx).is_ready() {
-                        return Poll::Ready(Err(if is_on_stream {
-                            node.stream().deadline_status(number, sent)
-                        } else {
-                            node.channels().deadline_status()
-                        }));
-                    }
-                    scope
-                        .poll_parent_cancelled(cx)
-                        .map(|()| Err(ParentCancelled::status()))
-                })
-                .await
-            };
-            let outcome = {
-                let _span = scope.enter();
-                if is_upload {
-                    // The duration of an upload is not a latency sample.
-                    outcome.map_err(|status| node.info().fail(sent, status))
-                } else {
-                    node.observe(sent, outcome)
-                }
-            };
-            let (Some(attempts), Err(status)) = (&mut attempts, &outcome) else {
-                break outcome;
-            };
-            if let Err(status) = back_off(attempts, &node, status, &mut scope).await {
-                break Err(attempts.final_status(status));
-            }
-            (sent, number) = (Instant::now(), retry_id(&node, number));
-            envelope.refresh_timeout();
-        };
         let _span = scope.enter();
-        if outcome.is_ok() {
-            scope.record_reply(node.id());
+        scope
+            .admit::<M>(kind, &mut request, &mut options)
+            .map_err(|rejection| rejection.error(&node))?;
+        options.thrifty = None;
+        let mut fan_out = FanOut::new::<M>(Target::Node(node), options, scope);
+        match stream {
+            Some(requests) => fan_out.upload(requests.into_inner()),
+            None => drop(fan_out.contact::<M>(&request, None, Recipients::All)),
         }
-        let result = outcome.as_mut().map_err(|status| &*status);
-        if let Err(rejection) = scope.observer.node(node.id(), result) {
-            outcome = Err(rejection);
-        }
-        let outcome = outcome.map_err(|status| node.info().error(status));
-        scope.end(
-            outcome
-                .as_ref()
-                .map_or_else(Into::into, |_| CallOutcome::Answered),
-        );
-        outcome
+        Ok(fan_out)
     }
 }
 
-/// Waits for the next attempt after a failure with `status`. If there is none, returns the status
-/// that ends the call.
-async fn back_off(
-    attempts: &mut Attempts,
-    node: &Node,
-    status: &Status,
-    scope: &mut CallScope,
-) -> Result<(), Status> {
-    if !attempts.schedule(node, status, scope.deadline) {
-        return Err(status.clone());
-    }
-    poll_fn(|cx| {
-        if scope.poll_parent_cancelled(cx).is_ready() {
-            return Poll::Ready(Err(ParentCancelled::status()));
+/// Polls a call to one node for its outcome, and reports it.
+fn poll_outcome<R: Message + Default + 'static>(
+    fan_out: &mut FanOut<R>,
+    cx: &mut Context<'_>,
+) -> Poll<Result<R, NodeError>> {
+    let _span = fan_out.scope.enter();
+    let outcome = match fan_out.poll_response(cx) {
+        Poll::Ready(next) => next.and_then(|(_, response)| response.transpose()),
+        Poll::Pending if fan_out.scope.poll_deadline(cx).is_ready() => {
+            fan_out.cancel_single(None).map(Err)
         }
-        attempts.poll_due(cx).map(Ok)
-    })
-    .await
-}
-
-/// Sends the request or request stream over plain gRPC and waits for the reply.
-async fn exchange<M: Method>(
-    node: &Node,
-    stream: Option<RequestStream>,
-    request: &M::Request,
-    envelope: &Envelope,
-) -> Result<M::Reply, Status> {
-    let _drain = node.info().drain.track_call();
-    let exchange = async {
-        let options = node.message_options();
-        let Some(requests) = stream else {
-            let request = EncodedRequest::new(envelope, request, options);
-            return request.send(node.channels(), None).await;
-        };
-        decode(upload(node.channel(), requests.into_inner(), envelope, options).await?)
+        Poll::Pending => {
+            ready!(fan_out.scope.poll_parent_cancelled(cx));
+            let status = ParentCancelled::status();
+            fan_out.cancel_single(Some(&status)).map(Err)
+        }
     };
-    // Unlike a node stream, a plain RPC does not fail by itself when the node closes.
-    let outcome = node.tasks().closed().run_until_cancelled(exchange).await;
-    outcome.unwrap_or_else(|| Err(node.info().ended()))
+    let outcome = outcome.unwrap_or_else(|| {
+        let status = Status::internal("the node sent no reply");
+        Err(fan_out.nodes()[0].info().error(status))
+    });
+    let end = outcome
+        .as_ref()
+        .map_or_else(Into::into, |_| CallOutcome::Answered);
+    fan_out.scope.end(end);
+    Poll::Ready(outcome)
 }
 
 impl<M: Method> IntoFuture for NodeCall<M> {
@@ -359,83 +283,3 @@ debug_fields!([M: Method] NodeCallHandle<M>, |it| {
     method: M::DESCRIPTOR.full_name(),
     node: it.node.id(),
 });
-
-/// Sends `request` on the node stream, waiting for queue capacity if needed, and returns the reply.
-///
-/// The caller enforces the deadline and records the outcome.
-pub(crate) async fn exchange_on_stream<M: Method>(
-    node: &Node,
-    number: CallNumber,
-    request: &M::Request,
-    envelope: &Envelope,
-) -> Result<M::Reply, Status> {
-    let sent_at = Instant::now();
-    let stream = node.stream();
-    let options = node.message_options();
-    let limit = options.max_message_size;
-    let frame = MessageHeader::for_request(number, envelope).encode_request(request, limit)?;
-    let (channel, events) = ReplyChannel::new(&M::DESCRIPTOR, 1, options.reply_limit);
-    let request = Request::new(&channel, 0, sent_at, false);
-    let mut call = Exchange {
-        node,
-        number,
-        sent_at,
-        channel: Some(channel),
-        events,
-        has_ended: false,
-    };
-    stream
-        .send_or_wait(frame, Origin::Call(number, request))
-        .map_err(|status| never_sent(&status))?;
-    match std::future::poll_fn(|cx| call.poll_event(cx)).await {
-        Event::Reply { reply, .. } => {
-            limit.check("reply", reply.len())?;
-            decode(call.events.payload(&reply))
-        }
-        Event::Failed(status) => Err(status),
-        Event::End => Err(Status::internal("the node sent no reply")),
-    }
-}
-
-/// A pending request on a node stream. Dropping it cancels the request if it is unanswered.
-struct Exchange<'a> {
-    node: &'a Node,
-    number: CallNumber,
-    sent_at: Instant,
-    /// `None` only during `drop`.
-    channel: Option<Arc<ReplyChannel>>,
-    events: EventBatch,
-    has_ended: bool,
-}
-
-impl Exchange<'_> {
-    fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<Event> {
-        let Some(channel) = &self.channel else {
-            return Poll::Pending;
-        };
-        if channel.poll_take(&mut self.events, cx).is_pending() {
-            let blocking = BlockingCall::current();
-            return if blocking
-                .is_some_and(|blocking| self.node.stream().is_blocked_by(blocking, self.sent_at))
-            {
-                Poll::Ready(Event::Failed(BlockingCall::status()))
-            } else {
-                Poll::Pending
-            };
-        }
-        self.has_ended = true;
-        match self.events.next() {
-            Some((_, event)) => Poll::Ready(event),
-            None => Poll::Pending,
-        }
-    }
-}
-
-impl Drop for Exchange<'_> {
-    fn drop(&mut self) {
-        match self.channel.take() {
-            Some(channel) if self.has_ended => channel.recycle(std::mem::take(&mut self.events)),
-            _ => _ = self.node.stream().cancel(self.number),
-        }
-    }
-}

@@ -68,7 +68,7 @@ impl<Q> Caller<Q> {
     /// Returns a stub for each node, with the same call options.
     pub fn nodes(&self) -> impl Iterator<Item = NodeCaller> + '_ {
         let configuration = self.configuration();
-        let nodes = (0..configuration.size()).map(move |at| configuration.node_at(at).clone());
+        let nodes = (0..configuration.size()).map(move |at| configuration.as_slice()[at].clone());
         nodes.map(|node| NodeCaller::new(node).with_options(self.options.clone()))
     }
 

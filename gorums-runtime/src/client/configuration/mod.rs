@@ -294,10 +294,9 @@ impl Configuration {
         self.0.nodes.first()
     }
 
-    /// Returns the node at `index`. Panics if it is out of bounds.
     #[inline]
-    pub(crate) fn node_at(&self, index: usize) -> &Node {
-        &self.0.nodes[index]
+    pub(crate) fn as_slice(&self) -> &[Node] {
+        &self.0.nodes
     }
 
     /// Returns the task group of the nodes' manager.

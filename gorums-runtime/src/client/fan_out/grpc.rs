@@ -2,97 +2,115 @@
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use futures::stream::{BoxStream, FuturesUnordered};
-use futures::{FutureExt, Stream, StreamExt};
+use futures::{FutureExt, StreamExt};
 use tokio::time::Instant;
 use tonic::Status;
 
-use crate::client::grpc::{EncodedReply, EncodedRequest};
+use crate::client::grpc::{EncodedReply, Failure};
 use crate::client::node::Node;
-use crate::observe::telemetry;
-use crate::rpc::Deadline;
+use crate::client::node_state::{Attempt, DrainToken, Scrutiny};
+use crate::client::stream::{Event, Reply};
+use crate::rpc::{Deadline, Transport};
 use crate::util::{Panicked, catch_panic};
 
 /// The concurrent RPCs of one call.
 pub(super) type Rpcs = FuturesUnordered<Rpc>;
 
-/// A future for the next reply of the RPC to one node.
+/// A future for the next event of the RPC to one node.
 pub(super) struct Rpc {
-    /// The index of the node in the configuration.
+    /// The index of the node in the call.
     pub(super) index: usize,
     /// `None` once the future has completed or the RPC was cancelled.
     pub(super) replies: Option<EncodedReplies>,
 }
 
 /// The remaining replies of an RPC. A unary RPC yields exactly one item.
-pub(super) type EncodedReplies = BoxStream<'static, Result<EncodedReply, Status>>;
+pub(super) type EncodedReplies = BoxStream<'static, Result<EncodedReply, Failure>>;
 
-impl Rpc {
-    /// Creates an RPC that sends `request` to `node` when it is polled.
-    pub(super) fn new(
-        index: usize,
-        node: &Node,
-        request: EncodedRequest,
-        sent: Instant,
-        streams_replies: bool,
-    ) -> Self {
-        // A straggler must not keep the node connected.
-        let (node, channels) = (node.without_guard(), node.channels());
-        let replies = if streams_replies {
-            observed(node, sent, true, request.replies(channels))
-        } else {
-            let drain = node.info().drain.track_call();
-            let reply = request.exchange(channels, None).inspect(|_| drop(drain));
-            observed(node, sent, false, reply.into_stream())
-        };
-        Self {
-            index,
-            replies: Some(replies),
-        }
+/// Returns the only reply of `exchange` as a stream, which holds `drain` until then.
+pub(super) fn unary(
+    exchange: impl Future<Output = Result<EncodedReply, Failure>> + Send + 'static,
+    drain: Option<DrainToken>,
+) -> EncodedReplies {
+    exchange.inspect(|_| drop(drain)).into_stream().boxed()
+}
+
+/// Fails `exchange` when `node` closes. Unlike a node stream, a plain RPC may not notice that.
+pub(super) fn until_closed(
+    node: &Node,
+    exchange: impl Future<Output = Result<EncodedReply, Failure>> + Send + 'static,
+) -> impl Future<Output = Result<EncodedReply, Failure>> + Send + 'static {
+    let node = node.without_guard();
+    async move {
+        let outcome = node.tasks().closed().run_until_cancelled(exchange).await;
+        outcome.unwrap_or_else(|| Err(node.info().ended().into()))
     }
 }
 
-/// Wraps `replies` to record the node's latency and failures.
-fn observed(
-    node: Node,
-    sent: Instant,
-    is_streaming: bool,
-    replies: impl Stream<Item = Result<EncodedReply, Status>> + Send + 'static,
-) -> EncodedReplies {
-    let observe = move |reply| match reply {
-        // The duration of a reply stream is not a latency sample.
-        Ok(reply) if is_streaming => {
-            telemetry::replied(|| node.info().address(), || sent.elapsed());
-            Ok(reply)
-        }
-        outcome => node.observe(sent, outcome),
-    };
-    replies.map(observe).boxed()
+/// Converts the next item of an RPC to `node` into the event that a node stream would deliver.
+pub(super) fn event(
+    next: Option<Result<EncodedReply, Failure>>,
+    node: &Node,
+    sent_at: Instant,
+) -> Event {
+    match next {
+        Some(Ok(EncodedReply { bytes, server })) => Event::Reply {
+            reply: Reply::Shared(Box::new(bytes)),
+            latency: Some(latency(node, sent_at)),
+            server,
+        },
+        Some(Err(Failure { status, server })) => Event::Failed(status, server),
+        None => Event::End,
+    }
 }
 
-/// Lets an RPC continue as a straggler, and discards its replies.
-pub(super) fn detach(mut replies: EncodedReplies, node: &Node, sent: Instant, deadline: Deadline) {
-    let finish = async move { while let Some(Ok(_)) = replies.next().await {} };
-    let reporter = node.without_guard();
-    node.stragglers().push(finish, deadline, move |error| {
-        reporter.fail(sent, error);
-    });
+/// Returns the time since `sent_at`, excluding the time spent connecting.
+fn latency(node: &Node, sent_at: Instant) -> Duration {
+    let is_own_connection = node.transport() == Transport::Grpc;
+    let connected_at = node.channels().connected_at().filter(|_| is_own_connection);
+    connected_at.map_or(sent_at, |at| at.max(sent_at)).elapsed()
+}
+
+/// Lets an RPC continue as a straggler. Its replies only update the node's health.
+pub(super) fn detach(
+    mut replies: EncodedReplies,
+    node: &Node,
+    attempt: Attempt,
+    deadline: Deadline,
+    decided_at: Option<Instant>,
+) {
+    // A straggler must not keep the node connected.
+    let (observer, reporter) = (node.without_guard(), node.without_guard());
+    let finish = async move {
+        let info = observer.info();
+        while let Some(next) = replies.next().await {
+            if let Err(Failure { status, .. }) = next {
+                return drop(info.fail_attempt(attempt, status));
+            }
+            let latency = latency(&observer, attempt.sent_at);
+            info.record_reply(attempt, Some(latency), Scrutiny::Unchecked);
+        }
+    };
+    let report = move |status| drop(reporter.info().fail_attempt(attempt, status));
+    node.stragglers().push(finish, deadline, decided_at, report);
 }
 
 impl Future for Rpc {
-    /// The next response and a future for the one after it, or `None` if the RPC was cancelled.
-    type Output = Option<(Result<Option<EncodedReply>, Status>, Self)>;
+    /// The next item and a future for the one after it, or `None` if the RPC was cancelled.
+    type Output = Option<(Option<Result<EncodedReply, Failure>>, Self)>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let Some(replies) = &mut self.replies else {
             return Poll::Ready(None);
         };
         let next = match catch_panic(|| replies.poll_next_unpin(cx)) {
-            Ok(next) => ready!(next).transpose(),
+            Ok(next) => ready!(next),
             Err(Panicked(message)) => {
                 let text = format!("the call panicked: {message}");
-                Err(Status::internal(text))
+                Some(Err(Status::internal(text).into()))
             }
         };
         let rest = Self {
@@ -111,15 +129,12 @@ mod tests {
 
     #[tokio::test]
     async fn panic_becomes_a_node_error() {
-        let call = futures::stream::poll_fn(|_| -> Poll<Option<Result<EncodedReply, Status>>> {
-            panic!("as asked")
-        });
         let rpc = Rpc {
             index: 0,
-            replies: Some(call.boxed()),
+            replies: Some(unary(async { panic!("as asked") }, None)),
         };
         let (outcome, _) = rpc.await.expect("not cancelled");
-        let status = outcome.expect_err("it panicked");
+        let status = outcome.expect("an item").expect_err("it panicked").status;
         assert_eq!(status.code(), Code::Internal);
         assert_eq!(status.message(), "the call panicked: as asked");
     }

@@ -1,27 +1,31 @@
-//! The in-flight requests of one call, independent of its message types.
+//! The requests of one call: the I/O around its state machine, independent of its message types.
 
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use futures::StreamExt;
+use futures::stream::BoxStream;
 use prost::Message;
 use smallvec::SmallVec;
 use tokio::time::Instant;
 use tonic::Status;
 
+use super::attempts::Attempts;
 use super::encoded::Encoded;
-use super::grpc::{Rpc, Rpcs, detach};
-use super::retries::Retries;
-use crate::client::configuration::Configuration;
-use crate::client::grpc::EncodedReply;
+use super::grpc::{self, Rpc, Rpcs};
+use super::selection::Selection;
+use super::state::{Action, CallState, INLINE_NODES, NodeState};
+use super::target::{PerNode, Recipients, Target};
+use crate::client::grpc::{EncodedReply, upload};
 use crate::client::nested::BlockingCall;
 use crate::client::node::{Node, same_server};
-use crate::client::node_state::NodeError;
+use crate::client::node_state::{Attempt, NodeError, Scrutiny};
 use crate::client::options::{DEFAULT_REPLY_LIMIT, Retry};
 use crate::client::stream::{Event, EventBatch, Origin, Reply, ReplyChannel, Request};
-use crate::observe::telemetry;
+use crate::client::thrifty::Thrifty;
 use crate::rpc::status::never_sent;
-use crate::rpc::{Deadline, Envelope, NodeId, ServerId, Transport};
+use crate::rpc::{AnyMessage, Envelope, MethodDescriptor, NodeId, ServerId, Transport};
 use crate::wire::{CallNumber, Payload};
 
 /// The requests of one call, on either transport.
@@ -30,28 +34,18 @@ use crate::wire::{CallNumber, Payload};
 ///
 /// Dropping it cancels the pending requests.
 pub(super) struct InFlight {
-    configuration: Configuration,
-    /// Whether a node may reply several times.
-    streams_replies: bool,
-    /// The number of nodes contacted so far.
-    contacted: usize,
+    target: Target,
+    envelope: Envelope,
+    state: CallState,
+    /// `None` for an ordinary call, which sends all its requests once, at the start.
+    attempts: Option<Box<Attempts>>,
     /// The call id of the first attempt, which is the same on all node streams.
     number: CallNumber,
-    /// Set if the call has a retry policy. A node stays pending while it backs off.
-    retries: Option<Box<Retries>>,
     source: Source,
-    /// Events taken from the reply channel but not yet processed.
+    /// Events that have not been processed yet.
     events: EventBatch,
-    /// Whether each node has a pending request, by node index.
-    is_pending: SmallVec<[bool; INLINE_NODES]>,
-    /// The servers that have replied, each with the index of the node that it replied for.
+    /// The servers that have answered, each with the index of the node that it answered for.
     servers: SmallVec<[(ServerId, usize); INLINE_NODES]>,
-    /// Requests that failed before they were sent, by node index.
-    unsent: Vec<(usize, Status)>,
-    /// The number of contacted nodes that may still reply.
-    pending_count: usize,
-    sent: Instant,
-    deadline: Deadline,
 }
 
 /// The source of a call's replies.
@@ -62,57 +56,75 @@ enum Source {
     None,
 }
 
+/// The next thing that the owner of the requests must handle. Nodes are given by their index.
+pub(super) enum Step {
+    /// A reply with its sampled latency. The owner must accept or reject it.
+    Reply(usize, Reply, Option<Duration>),
+    EndOfStream(usize),
+    Failed(usize, NodeError),
+    /// The owner must contact these nodes.
+    Contact(Vec<usize>),
+    /// No request is pending.
+    Done,
+}
+
 impl InFlight {
-    /// Allocates a call id without sending anything. Latency is measured from `sent`.
+    /// Allocates a call id without sending anything.
+    #[inline]
     pub(super) fn new(
-        configuration: Configuration,
-        envelope: &Envelope,
+        target: Target,
+        envelope: Envelope,
         retry: Option<Retry>,
-        sent: Instant,
+        thrifty: Option<Thrifty>,
+        now: Instant,
     ) -> Self {
-        let (method, deadline) = (envelope.method, envelope.deadline);
-        let nodes = configuration.size();
-        let (limit, number) = match configuration.any_node() {
+        let (method, deadline, nodes) = (envelope.method, envelope.deadline, target.nodes());
+        let (limit, number) = match nodes.first() {
             Some(node) => {
                 let numbers = node.stream().call_ids();
                 (node.message_options().reply_limit, numbers.call())
             }
             None => (DEFAULT_REPLY_LIMIT, CallNumber::call(0)),
         };
-        let (source, events) = match configuration.transport() {
-            Transport::Grpc => (Source::Grpc(Box::default()), EventBatch::default()),
-            Transport::NodeStream => {
-                let (channel, events) = ReplyChannel::new(method, nodes, limit);
+        let (source, events) = match nodes.first().map(Node::transport) {
+            Some(Transport::Grpc) => (Source::Grpc(Box::default()), EventBatch::default()),
+            _ => {
+                let (channel, events) = ReplyChannel::new(method, nodes.len(), limit);
                 (Source::NodeStreams(channel), events)
             }
         };
+        let attempts = (retry.is_some() || thrifty.is_some())
+            .then(|| Attempts::new(nodes, number, &envelope, retry.is_some()));
+        let selection = thrifty.map(|thrifty| Selection::new(thrifty, method, deadline, now));
         Self {
-            configuration,
-            streams_replies: method.streams_replies(),
-            contacted: 0,
+            state: CallState::new(nodes.len(), now, deadline, retry, selection),
+            target,
+            envelope,
+            attempts,
             number,
-            retries: retry
-                .map(|policy| Box::new(Retries::new(policy, envelope.clone(), number, nodes))),
             source,
             events,
-            is_pending: SmallVec::from_elem(false, nodes),
             servers: SmallVec::new(),
-            unsent: Vec::new(),
-            pending_count: 0,
-            sent,
-            deadline,
         }
     }
 
     #[inline]
-    pub(super) fn configuration(&self) -> &Configuration {
-        &self.configuration
+    pub(super) fn target(&self) -> &Target {
+        &self.target
     }
 
-    /// Returns the number of contacted nodes that may still reply.
+    pub(super) fn method(&self) -> &'static MethodDescriptor {
+        self.envelope.method
+    }
+
     #[inline]
-    pub(super) fn len(&self) -> usize {
-        self.pending_count
+    pub(super) fn state(&self) -> &CallState {
+        &self.state
+    }
+
+    #[inline]
+    pub(super) fn node(&self, index: usize) -> &Node {
+        &self.target.nodes()[index]
     }
 
     /// Sends `request` to `nodes` in order, mapped by `per_node` if given. Returns the nodes that
@@ -122,92 +134,113 @@ impl InFlight {
         request: &R,
         per_node: Option<&mut PerNode<R>>,
         nodes: Recipients<'_>,
-        envelope: &Envelope,
     ) -> Vec<NodeId> {
-        let Some(first) = self.configuration.any_node() else {
-            return Vec::new();
+        let (indices, mut skipped) = (nodes.indices(self.target.nodes().len()), Vec::new());
+        let Some(first) = indices.clone().next() else {
+            return skipped;
+        };
+        let now = match nodes {
+            Recipients::All => self.state.sent_at(first),
+            Recipients::At(_) => self.refresh_timeout(),
         };
         let Some(per_node) = per_node else {
-            if let Some(retries) = &mut self.retries {
-                retries.retain(request, nodes.indices(self.configuration.size()));
-            }
-            self.send_all(&Encoded::new(first, self.number, request, envelope), nodes);
-            return Vec::new();
+            let request = self.encode(request, indices.clone());
+            indices.for_each(|index| self.send(&request, index, now));
+            return skipped;
         };
-        let (sent_at, mut skipped) = (self.send_time(), Vec::new());
-        for index in nodes.indices(self.configuration.size()) {
-            let node = self.node(index);
-            match per_node(request, node.id()) {
-                Some(request) => {
-                    if let Some(retries) = &mut self.retries {
-                        retries.retain(&request, [index]);
-                    }
-
-                    let request = Encoded::new(self.node(0), self.number, &request, envelope);
-                    self.send(&request, index, sent_at);
-                }
-                None => skipped.push(node.id()),
+        for index in indices {
+            let id = self.node(index).id();
+            if let Some(request) = per_node(request, id) {
+                let request = self.encode(&request, [index]);
+                self.send(&request, index, now);
+            } else {
+                self.state.skip(index);
+                self.release(index);
+                skipped.push(id);
             }
         }
         skipped
     }
 
-    /// Returns the current time, without reading the clock for the first requests of the call.
-    fn send_time(&self) -> Instant {
-        if self.contacted == 0 {
-            self.sent
-        } else {
-            Instant::now()
-        }
-    }
-
-    /// Returns the number of nodes contacted so far.
-    pub(super) fn contacted(&self) -> usize {
-        self.contacted
-    }
-
-    /// Sends the same request to each of `nodes`, in order.
-    fn send_all(&mut self, request: &Encoded, nodes: Recipients<'_>) {
-        let sent_at = self.send_time();
-        for index in nodes.indices(self.configuration.size()) {
-            self.send(request, index, sent_at);
-        }
-    }
-
-    /// Sends a request to the node at `index`. Fails the node immediately if its queue is full.
+    /// Encodes the first attempt for the nodes at `indices`.
     #[inline]
-    fn send(&mut self, request: &Encoded, index: usize, sent_at: Instant) {
-        self.contacted += 1;
-        self.pending_count += 1;
-        match self.enqueue(request, index, sent_at) {
-            Ok(()) => self.is_pending[index] = true,
-            Err(status) => self.unsent.push((index, never_sent(&status))),
+    fn encode(
+        &mut self,
+        request: &impl Message,
+        indices: impl IntoIterator<Item = usize>,
+    ) -> Encoded {
+        if let Some(attempts) = &mut self.attempts {
+            attempts.retain(request, indices);
+        }
+        Encoded::new(self.node(0), self.number, request, &self.envelope)
+    }
+
+    /// Recomputes the timeout for requests that are sent after the start, and returns the time.
+    fn refresh_timeout(&mut self) -> Instant {
+        self.envelope.refresh_timeout();
+        Instant::now()
+    }
+
+    /// Streams `requests` to the only node, over plain gRPC.
+    pub(super) fn upload(&mut self, requests: BoxStream<'static, AnyMessage>) {
+        let (node, envelope) = (self.node(0), self.envelope.clone());
+        let (channel, options) = (node.channel(), Arc::clone(node.message_options()));
+        let exchange = grpc::until_closed(node, async move {
+            let bytes = upload(channel, requests, &envelope, &options).await?;
+            Ok(EncodedReply {
+                bytes,
+                server: None,
+            })
+        });
+        let replies = Some(grpc::unary(exchange, node.info().drain.track_new_call()));
+        self.source = Source::Grpc(Box::new(Rpcs::from_iter([Rpc { index: 0, replies }])));
+        let now = self.state.sent_at(0);
+        self.state.send(0, self.target.nodes(), now);
+    }
+
+    /// Starts an attempt at the node at `index`.
+    #[inline]
+    fn send(&mut self, request: &Encoded, index: usize, now: Instant) {
+        self.state.send(index, self.target.nodes(), now);
+        if let Err(status) = self.enqueue(request, index, now) {
+            self.events.push_failure(index, never_sent(&status));
         }
     }
 
     #[inline]
-    fn enqueue(&self, request: &Encoded, index: usize, sent_at: Instant) -> Result<(), Status> {
-        let node = self.node(index);
+    fn enqueue(&mut self, request: &Encoded, index: usize, now: Instant) -> Result<(), Status> {
+        let (nodes, method) = (self.target.nodes(), self.envelope.method);
+        let (node, is_single) = (&nodes[index], matches!(self.target, Target::Node(_)));
+        let drain = (self.attempts.as_mut()).and_then(|it| it.drain_token(index, node));
         match (&self.source, request) {
             (Source::NodeStreams(channel), Encoded::NodeStream(id, frame)) => {
                 let frame = frame.as_ref().map_err(Status::clone)?;
                 let stream = node.stream();
-                if !stream.call_ids().is(self.node(0).stream().call_ids()) {
+                if !stream.call_ids().is(nodes[0].stream().call_ids()) {
                     let text = "the nodes of a configuration must belong to the same manager";
                     return Err(Status::failed_precondition(text));
                 }
-                let request = Request::new(channel, index, sent_at, self.streams_replies);
-                stream.send(frame, Origin::Call(*id, request))
+                let origin = Origin::Call(*id, Request::new(channel, index, now, drain));
+                // A full queue fails one node of many, so that it cannot delay the others.
+                if is_single {
+                    stream.send_or_wait(frame.clone(), origin).map(drop)
+                } else {
+                    stream.send(frame, origin)
+                }
             }
             (Source::Grpc(rpcs), Encoded::Grpc(request)) => {
-                let request = request.clone();
-                rpcs.push(Rpc::new(
-                    index,
-                    node,
-                    request,
-                    sent_at,
-                    self.streams_replies,
-                ));
+                let (request, channels) = (request.clone(), node.channels());
+                let drain = || drain.or_else(|| node.info().drain.track_new_call());
+                let replies = if method.streams_replies() {
+                    request.replies(channels).boxed()
+                } else if is_single {
+                    let exchange = request.exchange(channels, None);
+                    grpc::unary(grpc::until_closed(node, exchange), drain())
+                } else {
+                    grpc::unary(request.exchange(channels, None), drain())
+                };
+                let replies = Some(replies);
+                rpcs.push(Rpc { index, replies });
                 Ok(())
             }
             // The call has ended.
@@ -215,152 +248,116 @@ impl InFlight {
         }
     }
 
-    /// Returns the call id of the latest attempt for the node at `index`.
+    /// Polls for the next step. Events come before timers, so that a reply that has already arrived
+    /// is not hedged.
     #[inline]
-    fn id(&self, index: usize) -> CallNumber {
-        let retries = self.retries.as_deref();
-        retries.map_or(self.number, |retries| retries.nodes[index].id)
-    }
-
-    fn node(&self, index: usize) -> &Node {
-        self.configuration.node_at(index)
-    }
-
-    /// Polls for the next response and its node index. Returns `None` if no request is pending.
-    #[inline]
-    pub(super) fn poll_next(
-        &mut self,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<(usize, NodeResponse<Reply>)>> {
-        if self.retries.is_some() {
-            self.poll_with_retries(cx)
-        } else {
-            self.poll_attempt(cx)
-        }
-    }
-
-    /// Polls for the next response that is not a retryable failure.
-    #[cold]
-    fn poll_with_retries(
-        &mut self,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<(usize, NodeResponse<Reply>)>> {
+    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Step> {
         loop {
-            self.send_due_retries(cx);
-            let (index, error) = match ready!(self.poll_attempt(cx)) {
-                Some((index, Err(error))) => (index, error),
-                // No RPC is running, but some nodes are backing off.
-                None if self.pending_count > 0 => return Poll::Pending,
-                next => return Poll::Ready(next),
-            };
-            let node = self.configuration.node_at(index);
-            if let Some(retries) = &mut self.retries
-                && retries.nodes[index]
-                    .attempts
-                    .schedule(node, error.status(), self.deadline)
+            while self.state.pending() > 0
+                && let Poll::Ready((index, event)) = self.poll_event(cx)
             {
-                self.is_pending[index] = true;
-                self.pending_count += 1;
-            } else {
-                let status = self.final_status(index, error.into_status());
-                return Poll::Ready(Some((index, Err(node.info().error(status)))));
+                if let Some(step) = self.process(index, event) {
+                    return Poll::Ready(step);
+                }
+            }
+            if self.attempts.is_some() {
+                match self.poll_action(cx) {
+                    Poll::Ready(Action::Contact(nodes)) => {
+                        return Poll::Ready(Step::Contact(nodes));
+                    }
+                    Poll::Ready(Action::Retry(index)) => {
+                        self.retry(index);
+                        continue;
+                    }
+                    Poll::Pending => {}
+                }
+            }
+            if self.state.pending() == 0 {
+                return Poll::Ready(Step::Done);
+            }
+            if !BlockingCall::current().is_some_and(|it| self.fail_self_deadlock(it)) {
+                return Poll::Pending;
             }
         }
     }
 
-    fn send_due_retries(&mut self, cx: &mut Context<'_>) {
-        for index in 0..self.is_pending.len() {
-            let node = self.configuration.node_at(index);
-            if self.is_pending[index]
-                && let Some(retries) = &mut self.retries
-                && let Poll::Ready(request) = retries.poll_due(index, node, cx)
-                && let Err(status) = self.enqueue(&request, index, Instant::now())
-            {
-                self.unsent.push((index, never_sent(&status)));
+    /// Polls for the next event of a node with a request in flight.
+    #[inline]
+    fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<(usize, Event)> {
+        loop {
+            while let Some((index, event)) = self.events.next() {
+                if self.state.nodes()[index].is_in_flight() {
+                    return Poll::Ready((index, event));
+                }
+            }
+            match &mut self.source {
+                Source::NodeStreams(channel) => ready!(channel.poll_take(&mut self.events, cx)),
+                Source::Grpc(rpcs) => match ready!(rpcs.poll_next_unpin(cx)) {
+                    Some(Some((next, rpc))) => {
+                        let index = rpc.index;
+                        if self.envelope.method.streams_replies() && matches!(next, Some(Ok(_))) {
+                            rpcs.push(rpc);
+                        }
+                        let event = grpc::event(next, self.node(index), self.state.sent_at(index));
+                        return Poll::Ready((index, event));
+                    }
+                    // The RPC was cancelled.
+                    Some(None) => {}
+                    // The pending nodes are backing off.
+                    None => return Poll::Pending,
+                },
+                Source::None => return Poll::Pending,
             }
         }
     }
 
-    /// Adjusts the status of a node's last attempt to account for its earlier attempts.
-    fn final_status(&self, index: usize, status: Status) -> Status {
-        match &self.retries {
-            Some(retries) => retries.nodes[index].attempts.final_status(status),
-            None => status,
-        }
-    }
-
-    /// Polls for the outcome of the next attempt to finish.
-    fn poll_attempt(&mut self, cx: &mut Context<'_>) -> Poll<Option<(usize, NodeResponse<Reply>)>> {
-        if self.pending_count == 0 {
-            return Poll::Ready(None);
-        }
-        if let Source::Grpc(_) = self.source {
-            return self.poll_rpcs(cx);
-        }
-        let (index, event) = ready!(self.poll_event(cx));
-        let response = match event {
+    /// Processes an event. Returns `None` for a failure that will be retried.
+    #[inline]
+    fn process(&mut self, index: usize, event: Event) -> Option<Step> {
+        Some(match event {
             Event::Reply {
                 reply,
                 latency,
                 server,
-            } => {
-                let node = self.node(index);
-                let limit = node.message_options().max_message_size;
-                telemetry::replied(|| node.info().address(), || latency.unwrap_or_default());
-                let checked = limit.check("reply", reply.len());
-                if self.streams_replies {
-                    self.release_capacity(index, &reply)
-                } else {
-                    self.close(index)
-                }
-                match checked {
-                    Ok(()) => self.count_once(index, server).map(|()| Some(reply)),
-                    Err(status) => Err(self.fail_node(index, status)),
-                }
-            }
+            } => match self.check(index, &reply, server) {
+                Ok(()) => Step::Reply(index, reply, latency),
+                Err(status) => Step::Failed(index, self.reject(index, status)),
+            },
             Event::End => {
-                self.close(index);
-                Ok(None)
+                self.state.end_stream(index);
+                Step::EndOfStream(index)
             }
-            Event::Failed(status) => {
-                self.close(index);
-                Err(self.node(index).fail(self.sent, status))
+            Event::Failed(status, server) => {
+                Step::Failed(index, self.process_failure(index, status, server)?)
             }
-        };
-        Poll::Ready(Some((index, response)))
+        })
     }
 
-    /// Polls the plain gRPC calls, which record latencies and failures themselves.
-    fn poll_rpcs(&mut self, cx: &mut Context<'_>) -> Poll<Option<(usize, NodeResponse<Reply>)>> {
-        while let Source::Grpc(rpcs) = &mut self.source
-            && let Some(next) = ready!(rpcs.poll_next_unpin(cx))
-        {
-            let Some((next, rpc)) = next else {
-                continue;
-            };
-            let index = rpc.index;
-            match next {
-                Ok(Some(_)) if self.streams_replies => rpcs.push(rpc),
-                _ => self.close(index),
+    /// Checks the size and the server of a reply.
+    #[inline]
+    fn check(
+        &mut self,
+        index: usize,
+        reply: &Reply,
+        server: Option<ServerId>,
+    ) -> Result<(), Status> {
+        // Plain gRPC checks the size while it reads.
+        if let Source::NodeStreams(channel) = &self.source {
+            if self.envelope.method.streams_replies() {
+                channel.release(index, reply.len());
             }
-            let response = match next {
-                Ok(Some(EncodedReply { bytes, server })) => self
-                    .count_once(index, server)
-                    .map(|()| Some(Reply::Shared(Box::new(bytes)))),
-                Ok(None) => Ok(None),
-                Err(status) => Err(self.node(index).info().error(status)),
-            };
-            return Poll::Ready(Some((index, response)));
+            let limit = self.node(index).message_options().max_message_size;
+            limit.check("reply", reply.len())?;
         }
-        Poll::Ready(None)
+        self.count_once(index, server)
     }
 
-    /// Fails the node at `index` if `server` has already replied for another node.
+    /// Returns an error if `server` has already answered for another node.
     ///
-    /// Each reply identifies its server, so the check holds even if nodes reconnect, move or are
+    /// Each response identifies its server, so the check holds even if nodes reconnect, move or are
     /// removed during the call.
     #[inline]
-    fn count_once(&mut self, index: usize, server: Option<ServerId>) -> Result<(), NodeError> {
+    fn count_once(&mut self, index: usize, server: Option<ServerId>) -> Result<(), Status> {
         let Some(server) = server else {
             return Ok(());
         };
@@ -368,57 +365,79 @@ impl InFlight {
             None => self.servers.push((server, index)),
             Some(&(_, first)) if first == index => {}
             Some(&(_, first)) => {
-                let status = same_server(self.node(first).info(), self.node(index).info());
-                return Err(self.fail_node(index, status));
+                return Err(same_server(
+                    self.node(first).info(),
+                    self.node(index).info(),
+                ));
             }
         }
         Ok(())
     }
 
-    /// Polls for the next node stream event and its node index.
-    #[inline]
-    fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<(usize, Event)> {
-        if !self.unsent.is_empty() {
-            let (index, status) = self.unsent.remove(0);
-            return Poll::Ready((index, Event::Failed(status)));
-        }
-        loop {
-            while let Some((index, event)) = self.events.next() {
-                // Ignore events from nodes whose request was cancelled.
-                if self.is_pending[index] {
-                    return Poll::Ready((index, event));
-                }
-            }
-            let Source::NodeStreams(channel) = &self.source else {
-                return Poll::Pending;
-            };
-            if channel.poll_take(&mut self.events, cx).is_pending() {
-                return match BlockingCall::current() {
-                    Some(blocking) => self.poll_self_deadlock(blocking),
-                    None => Poll::Pending,
-                };
-            }
-        }
-    }
-
-    /// Detects a self-deadlock: the only pending request is addressed to this process, and is
-    /// queued behind the handler that awaits it.
+    /// Records a failed attempt. Returns the node's error, unless it will be retried.
     #[cold]
-    fn poll_self_deadlock(&self, blocking: BlockingCall) -> Poll<(usize, Event)> {
-        let mut pending = self.pending();
-        match (pending.next(), pending.next()) {
-            (Some((index, node)), None) if node.stream().is_blocked_by(blocking, self.sent) => {
-                node.stream().cancel(self.id(index));
-                Poll::Ready((index, Event::Failed(BlockingCall::status())))
+    fn process_failure(
+        &mut self,
+        index: usize,
+        status: Status,
+        server: Option<ServerId>,
+    ) -> Option<NodeError> {
+        let (node, attempt) = (&self.target.nodes()[index], self.attempt(index));
+        let status = node.info().fail_attempt(attempt, status);
+        if let Some(attempts) = &mut self.attempts
+            && self.state.back_off(index, node, &status, Instant::now())
+        {
+            // The retry would otherwise meet the same remembered connection error.
+            node.channels().expedite();
+            attempts.back_off(index, node);
+            return None;
+        }
+        let status = self.count_once(index, server).err().unwrap_or(status);
+        Some(self.fail(index, status))
+    }
+
+    /// Polls for the next request that the call's policies ask for.
+    #[cold]
+    fn poll_action(&mut self, cx: &mut Context<'_>) -> Poll<Action> {
+        while let Some(attempts) = &mut self.attempts {
+            let now = Instant::now();
+            while let Poll::Ready(index) = attempts.poll_closed(cx) {
+                // The attempt fails at once, which ends the wait.
+                self.state.skip_back_off(index, now);
             }
-            _ => Poll::Pending,
+            if let Some(action) = self.state.next_action(self.target.nodes(), now) {
+                return Poll::Ready(action);
+            }
+            ready!(attempts.poll_timer(self.state.wake_at(), cx));
+        }
+        Poll::Pending
+    }
+
+    #[cold]
+    fn retry(&mut self, index: usize) {
+        let now = self.refresh_timeout();
+        if let Some(attempts) = &mut self.attempts {
+            let request = attempts.retry(index, &self.target.nodes()[index], &self.envelope);
+            self.send(&request, index, now);
         }
     }
 
-    /// Returns the nodes with a pending request.
-    fn pending(&self) -> impl Iterator<Item = (usize, &Node)> {
-        let nodes = self.configuration.nodes().enumerate();
-        nodes.filter(|(index, _)| self.is_pending[*index])
+    /// Fails the only pending request if it is addressed to this process, and is queued behind the
+    /// handler that awaits it. Returns whether it did.
+    #[cold]
+    fn fail_self_deadlock(&mut self, blocking: BlockingCall) -> bool {
+        let Some(index) = self.state.nodes().iter().position(|it| it.is_in_flight()) else {
+            return false;
+        };
+        let (stream, sent_at) = (self.node(index).stream(), self.state.sent_at(index));
+        let is_deadlock = self.state.pending() == 1
+            && matches!(self.source, Source::NodeStreams(_))
+            && stream.is_blocked_by(blocking, sent_at);
+        if is_deadlock {
+            self.cancel(index);
+            self.events.push_failure(index, BlockingCall::status());
+        }
+        is_deadlock
     }
 
     /// Returns the payload of the reply that `poll_next` just returned.
@@ -427,157 +446,180 @@ impl InFlight {
         self.events.payload(reply)
     }
 
-    /// Releases the buffer capacity of a streamed reply.
-    #[cold]
-    fn release_capacity(&self, index: usize, reply: &Reply) {
-        if let Source::NodeStreams(channel) = &self.source {
-            channel.release(index, reply.len());
-        }
-    }
-
-    /// Marks the request to the node at `index` as finished.
+    /// Accepts the reply that `poll_next` just returned.
     #[inline]
-    fn close(&mut self, index: usize) {
-        self.is_pending[index] = false;
-        self.pending_count -= 1;
+    pub(super) fn accept(&mut self, index: usize, latency: Option<Duration>) {
+        let (attempt, info) = (self.attempt(index), self.node(index).info());
+        let scrutiny = match self.state.nodes()[index] {
+            // Only the first reply of a stream tells how fast the node is.
+            NodeState::Streaming => Scrutiny::Unchecked,
+            _ => Scrutiny::Accepted,
+        };
+        info.record_reply(attempt, latency, scrutiny);
+        let is_streamed = attempt.method.streams_replies();
+        self.state.reply(index, self.target.nodes(), is_streamed);
+        self.release(index);
     }
 
-    /// Cancels and fails the request to `node`, if it is pending.
-    pub(super) fn fail_pending(&mut self, node: NodeId, status: Status) -> Option<NodeError> {
-        let (index, _) = self.pending().find(|(_, pending)| pending.id() == node)?;
-        Some(self.fail_node(index, status))
-    }
-
-    /// Records a failure of the node at `index`, and cancels its request if it is pending.
+    /// Fails a node because of its reply, and cancels its reply stream if it has one.
     #[cold]
-    pub(super) fn fail_node(&mut self, index: usize, status: Status) -> NodeError {
-        if self.is_pending[index] {
-            self.close(index);
+    pub(super) fn reject(&mut self, index: usize, status: Status) -> NodeError {
+        if self.envelope.method.streams_replies() {
             self.cancel(index);
         }
-        self.node(index).fail(self.sent, status)
+        let status = self.node(index).info().reject(self.attempt(index), status);
+        self.fail(index, status)
+    }
+
+    /// Ends a pending node with `status`, which must already be recorded if the node is at fault.
+    fn fail(&mut self, index: usize, status: Status) -> NodeError {
+        let status = self.state.fail(index, status);
+        self.release(index);
+        self.node(index).info().error(status)
+    }
+
+    #[inline]
+    fn release(&mut self, index: usize) {
+        if let Some(attempts) = &mut self.attempts {
+            attempts.release(index);
+        }
     }
 
     /// Cancels the request to a node. Returns whether it was still unanswered.
     fn cancel(&mut self, index: usize) -> bool {
         let Source::Grpc(rpcs) = &mut self.source else {
-            return self.node(index).stream().cancel(self.id(index));
+            return self.node(index).stream().cancel(self.number(index));
         };
         let rpc = rpcs.iter_mut().find(|rpc| rpc.index == index);
         rpc.is_some_and(|rpc| rpc.replies.take().is_some())
     }
 
-    /// Returns the status for a node that has not answered by the deadline.
-    fn late(&self, index: usize) -> Status {
-        let node = self.node(index);
-        match self.source {
-            Source::Grpc(_) => node.channels().deadline_status(),
-            _ => node.stream().deadline_status(self.id(index), self.sent),
-        }
-    }
-
-    /// Cancels all pending requests and returns an error for each: `status`, or a timeout if
-    /// `status` is `None`.
-    pub(super) fn cancel_all(&mut self, status: Option<&Status>) -> Vec<NodeError> {
+    /// Cancels the nodes whose state is `selected`, and returns an error for each: `status`, or a
+    /// timeout if `status` is `None`.
+    #[cold]
+    pub(super) fn cancel_if(
+        &mut self,
+        selected: fn(NodeState) -> bool,
+        status: Option<&Status>,
+    ) -> Vec<NodeError> {
         let mut errors = Vec::new();
-        for index in 0..self.is_pending.len() {
-            if std::mem::take(&mut self.is_pending[index]) {
-                let status = status.cloned().unwrap_or_else(|| self.late(index));
-                let status = self.final_status(index, status);
-                if self.cancel(index) {
-                    errors.push(self.node(index).fail(self.sent, status));
-                } else {
-                    // The node is not at fault, but the caller still needs an outcome for it.
-                    errors.push(self.node(index).info().error(status));
+        for index in 0..self.state.nodes().len() {
+            let state = self.state.nodes()[index];
+            if selected(state) {
+                let mut status = status.cloned().unwrap_or_else(|| self.timeout(index));
+                // A node that has answered is not at fault, but the caller still needs an outcome.
+                if !state.is_in_flight() || self.cancel(index) {
+                    let info = self.node(index).info();
+                    status = info.fail_attempt(self.attempt(index), status);
                 }
+                errors.push(self.fail(index, status));
             }
         }
-        self.pending_count = 0;
-        // Drop the reply channel last, so that it is never freed while a stream is locked.
-        self.source = Source::None;
         errors
     }
 
-    /// Lets the pending requests continue as stragglers. Their replies are discarded, but still
-    /// update each node's latency.
-    pub(super) fn detach(&mut self) {
-        let channel = match std::mem::replace(&mut self.source, Source::None) {
-            Source::NodeStreams(channel) => channel,
-            Source::Grpc(rpcs) => return self.detach_rpcs(*rpcs),
-            Source::None => return,
-        };
-        for (index, node) in self.pending() {
-            node.stream().detach(self.id(index), self.deadline);
+    /// Returns the status for a node that has not answered by the deadline.
+    fn timeout(&self, index: usize) -> Status {
+        let (node, sent_at) = (self.node(index), self.state.sent_at(index));
+        match self.source {
+            Source::Grpc(_) => node.channels().deadline_status(),
+            _ => node.stream().deadline_status(self.number(index), sent_at),
         }
-        // No more events can arrive, so record those that are buffered.
+    }
+
+    /// Records the decision of a call whose stragglers will still be polled.
+    pub(super) fn decide(&mut self) {
+        self.state.decide();
+        for index in 0..self.state.nodes().len() {
+            if !self.state.nodes()[index].is_pending() {
+                self.release(index);
+            }
+        }
+    }
+
+    /// Ends the call. The requests whose state is `selected` continue as stragglers, and the others
+    /// are cancelled. `decided_at` defaults to the current time.
+    #[inline]
+    pub(super) fn detach_if(
+        &mut self,
+        selected: impl Fn(NodeState) -> bool,
+        decided_at: Option<Instant>,
+    ) {
+        let deadline = self.envelope.deadline;
+        // A reply stream that has begun was not lagging so far.
+        let lagging_since = |state: NodeState| decided_at.filter(|_| state.is_unanswered());
+        match std::mem::replace(&mut self.source, Source::None) {
+            Source::NodeStreams(channel) => {
+                for (index, &state) in self.state.nodes().iter().enumerate() {
+                    if state.is_in_flight() {
+                        let (stream, number) = (self.node(index).stream(), self.number(index));
+                        if selected(state) {
+                            stream.detach(number, deadline, lagging_since(state));
+                        } else {
+                            stream.cancel(number);
+                        }
+                    }
+                }
+                self.record_unread(&channel);
+                channel.recycle(std::mem::take(&mut self.events));
+            }
+            Source::Grpc(rpcs) => {
+                for Rpc { index, replies } in *rpcs {
+                    let state = self.state.nodes()[index];
+                    if let Some(replies) = replies.filter(|_| selected(state)) {
+                        let (node, attempt) = (self.node(index), self.attempt(index));
+                        grpc::detach(replies, node, attempt, deadline, lagging_since(state));
+                    }
+                }
+            }
+            Source::None => {}
+        }
+        self.attempts = None;
+    }
+
+    /// Records the events that the call has left unread. No more can arrive.
+    #[inline]
+    fn record_unread(&mut self, channel: &ReplyChannel) {
         loop {
             while let Some((index, event)) = self.events.next() {
-                let node = self.configuration.node_at(index);
+                let (attempt, info) = (self.attempt(index), self.node(index).info());
                 match event {
-                    _ if !self.is_pending[index] => {}
-                    Event::Failed(status) => drop(node.fail(self.sent, status)),
+                    _ if !self.state.nodes()[index].is_in_flight() => {}
                     Event::Reply { latency, .. } => {
-                        telemetry::replied(
-                            || node.info().address(),
-                            || latency.unwrap_or_default(),
-                        );
+                        info.record_reply(attempt, latency, Scrutiny::Unchecked);
                     }
+                    Event::Failed(status, _) => drop(info.fail_attempt(attempt, status)),
                     Event::End => {}
                 }
             }
             channel.take(&mut self.events);
             if self.events.is_empty() {
-                break;
+                return;
             }
         }
-        self.is_pending.fill(false);
-        channel.recycle(std::mem::take(&mut self.events));
     }
 
-    fn detach_rpcs(&self, rpcs: Rpcs) {
-        for Rpc { index, replies } in rpcs {
-            if let Some(replies) = replies {
-                detach(replies, self.node(index), self.sent, self.deadline);
-            }
+    /// Returns the call id of the latest attempt for the node at `index`.
+    #[inline]
+    fn number(&self, index: usize) -> CallNumber {
+        let attempts = self.attempts.as_deref();
+        attempts.map_or(self.number, |attempts| attempts.number(index))
+    }
+
+    #[inline]
+    fn attempt(&self, index: usize) -> Attempt {
+        Attempt {
+            method: self.envelope.method,
+            sent_at: self.state.sent_at(index),
         }
     }
 }
 
 impl Drop for InFlight {
+    #[inline]
     fn drop(&mut self) {
-        if let Source::NodeStreams(_) = self.source {
-            for (index, node) in self.pending() {
-                node.stream().cancel(self.id(index));
-            }
+        if !matches!(self.source, Source::None) {
+            self.detach_if(|_| false, None);
         }
     }
 }
-
-/// A response from a node: a reply, an error, or `None` at the end of its reply stream.
-pub(crate) type NodeResponse<R> = Result<Option<R>, NodeError>;
-
-/// The nodes of a configuration that a call contacts next.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Recipients<'a> {
-    All,
-    /// The nodes at these indices.
-    At(&'a [usize]),
-}
-
-impl Recipients<'_> {
-    /// Returns the node indices for a configuration of `size` nodes.
-    #[inline]
-    fn indices(self, size: usize) -> impl Iterator<Item = usize> + Clone {
-        let (all, some) = match self {
-            Self::All => (0..size, &[][..]),
-            Self::At(some) => (0..0, some),
-        };
-        all.chain(some.iter().copied())
-    }
-}
-
-/// The number of nodes for which a call stores its per-node state without allocating.
-pub(crate) const INLINE_NODES: usize = 9;
-
-/// A function that returns the request for one node, or `None` to skip that node.
-pub(crate) type PerNode<Request> = Box<dyn FnMut(&Request, NodeId) -> Option<Request> + Send>;

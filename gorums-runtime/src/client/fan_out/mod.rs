@@ -1,59 +1,76 @@
-//! Sends one request to the nodes of a configuration and collects their responses.
+//! Sends one request to the nodes of a call and collects their responses.
 
+mod attempts;
 mod encoded;
 mod grpc;
 mod in_flight;
 mod observer;
-mod retries;
 mod scope;
+mod selection;
+mod state;
+mod target;
 
 pub(crate) use encoded::Encoded;
-pub(crate) use in_flight::{INLINE_NODES, NodeResponse, PerNode, Recipients};
-pub(crate) use retries::{Attempts, retry_id};
 pub(crate) use scope::{CallKind, CallScope, Rejection};
+pub(crate) use state::{INLINE_NODES, NodeState};
+pub(crate) use target::{PerNode, Recipients, Target};
 
 use std::marker::PhantomData;
-use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
-use futures::Stream;
+use futures::stream::BoxStream;
 use prost::Message;
-use tonic::{Code, Status};
+use tokio::time::Instant;
+use tonic::Status;
 
-use self::in_flight::InFlight;
-use crate::client::configuration::Configuration;
+use self::in_flight::{InFlight, Step};
+use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, DEFAULT_REPLY_LIMIT};
-use crate::rpc::{Envelope, Method, NodeId, decode};
+use crate::client::stream::Reply;
+use crate::rpc::{AnyMessage, Envelope, Method, NodeId, decode};
+use crate::util::Tasks;
 use crate::wire::Capacity;
 
-/// The in-flight requests of one call, as a stream of responses in arrival order.
+/// The requests of one call, and their responses in arrival order.
 ///
-/// A slow node does not delay the others. Dropping the stream cancels the requests.
+/// A slow node does not delay the others. Dropping the fan-out cancels the requests.
 pub(crate) struct FanOut<R> {
     requests: InFlight,
-    envelope: Envelope,
     pub(crate) scope: CallScope,
-    /// The number of nodes that have failed with `Unavailable`.
-    unavailable: usize,
     reply: PhantomData<fn() -> R>,
+}
+
+/// A response from a node: a reply, an error, or `None` at the end of its reply stream.
+pub(crate) type NodeResponse<R> = Result<Option<R>, NodeError>;
+
+/// The progress of a fan-out.
+pub(crate) enum Progress<R> {
+    Response(NodeId, NodeResponse<R>),
+    /// A thrifty call must [`contact`](FanOut::contact) the nodes at these indices.
+    Contact(Vec<usize>),
+    /// No request is pending.
+    Done,
 }
 
 impl<R: Message + Default + 'static> FanOut<R> {
     /// Creates the fan-out. Nothing is sent until [`contact`](Self::contact) is called.
+    #[inline]
     pub(crate) fn new<M: Method<Reply = R>>(
-        configuration: Configuration,
+        target: Target,
         options: CallOptions,
         scope: CallScope,
     ) -> Self {
         let (deadline, now) = (scope.deadline, scope.started_at);
         let retry = options.retry_for(&M::DESCRIPTOR);
-        let envelope = Envelope::new::<M>(options.metadata, deadline, now);
+        let envelope = match target {
+            Target::Configuration(_) => Envelope::new::<M>(options.metadata, deadline, now),
+            Target::Node(_) => Envelope::with_timeout::<M>(options.metadata, deadline, now),
+        };
         Self {
-            requests: InFlight::new(configuration, &envelope, retry, now),
+            requests: InFlight::new(target, envelope, retry, options.thrifty, now),
             scope,
-            envelope,
-            unavailable: 0,
             reply: PhantomData,
         }
     }
@@ -66,138 +83,167 @@ impl<R: Message + Default + 'static> FanOut<R> {
         per_node: Option<&mut PerNode<M::Request>>,
         nodes: Recipients<'_>,
     ) -> Vec<NodeId> {
-        if self.contacted() > 0 {
-            self.envelope.refresh_timeout();
-        }
-        self.requests
-            .contact(request, per_node, nodes, &self.envelope)
-    }
-}
-
-impl<R: Send + 'static> FanOut<R> {
-    pub(crate) fn configuration(&self) -> &Configuration {
-        self.requests.configuration()
+        self.requests.contact(request, per_node, nodes)
     }
 
-    /// Returns the number of contacted nodes that may still reply.
-    pub(crate) fn len(&self) -> usize {
-        self.requests.len()
+    /// Polls for the next response, or for the nodes that a thrifty call must contact.
+    pub(crate) fn poll_progress(&mut self, cx: &mut Context<'_>) -> Poll<Progress<R>> {
+        let (index, response) = match ready!(self.requests.poll_next(cx)) {
+            Step::Reply(index, reply, latency) => {
+                (index, self.receive(index, &reply, latency).map(Some))
+            }
+            Step::EndOfStream(index) => (index, Ok(None)),
+            Step::Failed(index, error) => (index, Err(self.intercept_error(index, error))),
+            Step::Contact(nodes) => return Poll::Ready(Progress::Contact(nodes)),
+            Step::Done => return Poll::Ready(Progress::Done),
+        };
+        Poll::Ready(Progress::Response(self.requests.node(index).id(), response))
     }
 
-    /// Returns the number of nodes contacted so far.
-    pub(crate) fn contacted(&self) -> usize {
-        self.requests.contacted()
-    }
-
-    /// Returns the limit on buffered replies per node.
-    pub(crate) fn reply_limit(&self) -> Capacity {
-        let node = self.configuration().any_node();
-        node.map_or(DEFAULT_REPLY_LIMIT, |node| {
-            node.message_options().reply_limit
+    /// Polls for the next response of a call that has contacted all the nodes that it will.
+    pub(crate) fn poll_response(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<(NodeId, NodeResponse<R>)>> {
+        self.poll_progress(cx).map(|progress| match progress {
+            Progress::Response(node, response) => Some((node, response)),
+            Progress::Contact(_) | Progress::Done => None,
         })
     }
 
-    /// Cancels the pending request to `node` and fails it with `status`. Later messages from the
-    /// node are ignored.
-    pub(crate) fn fail_node(&mut self, node: NodeId, status: Status) -> Option<NodeError> {
-        let error = self.requests.fail_pending(node, status);
-        error.inspect(|error| self.scope.observer.failed(error))
+    /// Decodes a reply and passes it through the interceptors, which may modify or reject it.
+    #[inline]
+    fn receive(
+        &mut self,
+        index: usize,
+        reply: &Reply,
+        latency: Option<Duration>,
+    ) -> Result<R, NodeError> {
+        let node = self.requests.node(index).id();
+        let mut reply = decode(self.requests.payload(reply)).map_err(|status| {
+            let error = self.requests.reject(index, status);
+            self.intercept_error(index, error)
+        })?;
+        if let Err(rejection) = self.scope.observer.node(node, Ok(&mut reply)) {
+            return Err(self.requests.reject(index, rejection));
+        }
+        self.requests.accept(index, latency);
+        self.scope.record_reply(node);
+        Ok(reply)
     }
 
-    /// Cancels all pending requests and returns an error for each: `status`, or a timeout if
-    /// `status` is `None`.
-    pub(crate) fn cancel_all(&mut self, status: Option<&Status>) -> Vec<NodeError> {
-        let errors = self.requests.cancel_all(status);
+    /// Passes a node's error through the interceptors, which may replace it.
+    #[cold]
+    fn intercept_error(&mut self, index: usize, error: NodeError) -> NodeError {
+        let node = self.requests.node(index);
+        match self
+            .scope
+            .observer
+            .node::<R>(node.id(), Err(error.status()))
+        {
+            Ok(()) => error,
+            Err(replacement) => node.info().error(replacement),
+        }
+    }
+
+    /// Cancels the pending nodes whose state is `selected`, and returns an error for each:
+    /// `status`, or a timeout if `status` is `None`.
+    pub(crate) fn cancel_if(
+        &mut self,
+        selected: fn(NodeState) -> bool,
+        status: Option<&Status>,
+    ) -> Vec<NodeError> {
+        let errors = self.requests.cancel_if(selected, status);
         for error in &errors {
             self.scope.observer.failed(error);
         }
         errors
     }
 
-    /// Lets the pending requests continue in the background as stragglers.
-    pub(crate) fn detach(&mut self) {
-        self.requests.detach();
+    /// Cancels all pending nodes. See [`cancel_if`](Self::cancel_if).
+    pub(crate) fn cancel_all(&mut self, status: Option<&Status>) -> Vec<NodeError> {
+        self.cancel_if(NodeState::is_pending, status)
     }
 
-    /// Expedites reconnection once no more than a bare majority is left.
-    ///
-    /// Waiting until the quorum is lost would fail the calls in flight at that moment. They cannot be sent again,
-    /// because later calls may have overtaken them.
-    #[cold]
-    fn record_unavailable(&mut self, index: usize) {
-        self.unavailable += 1;
-        let tolerated = (self.configuration().size() - 1) / 2;
-        if self.unavailable == tolerated {
-            self.expedite_reconnects();
-        } else if self.unavailable > tolerated {
-            self.configuration().node_at(index).channels().expedite();
-        }
-    }
-
-    /// Shortens the back-off of all nodes that cannot be reached.
-    #[cold]
-    pub(crate) fn expedite_reconnects(&self) {
-        if self.unavailable > 0 {
-            for node in self.configuration().nodes() {
-                node.channels().expedite();
-            }
-        }
-    }
-
-    /// Passes a node's response through the interceptors, which may modify or reject it.
-    #[cold]
-    fn intercept(&mut self, node: NodeId, mut outcome: NodeResponse<R>) -> NodeResponse<R> {
-        let result = match &mut outcome {
-            Ok(Some(reply)) => Ok(reply),
-            Ok(None) => return outcome,
-            Err(error) => Err(error.status()),
-        };
-        match self.scope.observer.node(node, result) {
-            Ok(()) => outcome,
-            Err(rejection) => self.reject(node, rejection).map_or(outcome, Err),
-        }
-    }
-
-    /// Fails a node whose reply an interceptor rejected, and cancels its reply stream if it has
-    /// one.
-    fn reject(&mut self, node: NodeId, rejection: Status) -> Option<NodeError> {
-        let cancelled = self.requests.fail_pending(node, rejection.clone());
-        cancelled.or_else(|| {
-            let node = self.configuration().node(node).ok()?;
-            Some(node.info().error(rejection))
-        })
+    /// Cancels the only node of a call. Unlike with `cancel_all`, interceptors may replace its error.
+    pub(crate) fn cancel_single(&mut self, status: Option<&Status>) -> Option<NodeError> {
+        let error = self.requests.cancel_if(NodeState::is_pending, status).pop();
+        error.map(|error| self.intercept_error(0, error))
     }
 }
 
-impl<R: Message + Default + 'static> Stream for FanOut<R> {
-    type Item = (NodeId, NodeResponse<R>);
+impl<R> FanOut<R> {
+    /// Streams `requests` to the only node, in place of [`contact`](Self::contact).
+    pub(crate) fn upload(&mut self, requests: BoxStream<'static, AnyMessage>) {
+        self.requests.upload(requests);
+    }
 
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let Some((index, response)) = ready!(self.requests.poll_next(cx)) else {
-            return Poll::Ready(None);
-        };
-        let node = self.configuration().node_at(index).id();
-        let response = match response {
-            Ok(Some(reply)) => match decode(self.requests.payload(&reply)) {
-                Ok(reply) => {
-                    self.scope.record_reply(node);
-                    Ok(Some(reply))
-                }
-                Err(status) => Err(self.requests.fail_node(index, status)),
-            },
-            Ok(None) => Ok(None),
-            Err(error) => {
-                if error.code() == Code::Unavailable {
-                    self.record_unavailable(index);
-                }
-                Err(error)
-            }
-        };
-        let response = if self.scope.observer.has_watches() {
-            self.intercept(node, response)
-        } else {
-            response
-        };
-        Poll::Ready(Some((node, response)))
+    pub(crate) fn nodes(&self) -> &[Node] {
+        self.requests.target().nodes()
+    }
+
+    pub(crate) fn tasks(&self) -> &Tasks {
+        self.requests.target().tasks()
+    }
+
+    /// Returns the number of contacted nodes that may still reply.
+    pub(crate) fn pending(&self) -> usize {
+        self.requests.state().pending()
+    }
+
+    /// Returns the nodes whose state is `selected`.
+    pub(crate) fn nodes_in(
+        &self,
+        selected: impl Fn(NodeState) -> bool,
+    ) -> impl Iterator<Item = &Node> {
+        let nodes = self.nodes().iter().zip(self.requests.state().nodes());
+        nodes.filter_map(move |(node, state)| selected(*state).then_some(node))
+    }
+
+    /// Returns the number of nodes in `state`.
+    pub(crate) fn count(&self, state: NodeState) -> usize {
+        self.nodes_in(|it| it == state).count()
+    }
+
+    /// Returns the number of nodes contacted so far.
+    pub(crate) fn contacted(&self) -> usize {
+        self.nodes().len() - self.count(NodeState::NotContacted) - self.count(NodeState::Skipped)
+    }
+
+    /// Returns the limit on buffered replies per node.
+    pub(crate) fn reply_limit(&self) -> Capacity {
+        let node = self.nodes().first();
+        node.map_or(DEFAULT_REPLY_LIMIT, |node| {
+            node.message_options().reply_limit
+        })
+    }
+
+    /// Cancels the reply stream of `node` and fails it with `status`, unless it has ended.
+    pub(crate) fn reject_stream(&mut self, node: NodeId, status: Status) -> Option<NodeError> {
+        let index = self.nodes().iter().position(|it| it.id() == node)?;
+        let is_open = self.requests.state().nodes()[index].is_in_flight();
+        let error = is_open.then(|| self.requests.reject(index, status));
+        error.inspect(|error| self.scope.observer.failed(error))
+    }
+
+    /// Records the decision of a call whose remaining responses will still be read.
+    pub(crate) fn decide(&mut self) {
+        self.requests.decide();
+        self.scope.end_with_rest();
+    }
+
+    /// Lets the pending requests continue in the background as stragglers. `decided_at` defaults to
+    /// the current time.
+    #[inline]
+    pub(crate) fn detach(&mut self, decided_at: Option<Instant>) {
+        self.requests.detach_if(|_| true, decided_at);
+    }
+
+    /// Cancels the pending requests of a decided call. Probes continue, unless they may never end:
+    /// a slower node would otherwise stay demoted for good.
+    pub(crate) fn cancel_rest(&mut self) {
+        let is_unary = !self.requests.method().streams_replies();
+        let is_kept = |state| state == NodeState::Probing && is_unary;
+        self.requests.detach_if(is_kept, None);
     }
 }

@@ -167,14 +167,18 @@ impl CallScope {
         if options.never_shed || method.streams_requests() || method.streams_replies() {
             return Ok(());
         }
-        // Measure the latency up to a reply that a slow minority cannot delay.
-        let (destination, replies) = match kind {
+        // The latency must not depend on a demoted node, or on the slowest one.
+        let (destination, max_replies) = match kind {
             CallKind::Node(node) | CallKind::Unicast(node) => (Destination::Node(node.id()), 1),
             CallKind::Quorum(nodes) if options.thrifty.is_some() => {
                 (Destination::Configuration(nodes.id()), 1)
             }
             CallKind::Quorum(nodes) | CallKind::Responses(nodes) | CallKind::Multicast(nodes) => {
-                (Destination::Configuration(nodes.id()), nodes.size() / 2 + 1)
+                let demoted = nodes.nodes().filter(|node| node.health().is_demoted());
+                (
+                    Destination::Configuration(nodes.id()),
+                    nodes.size() - demoted.count().max(1),
+                )
             }
         };
         let class = CallClass {
@@ -182,7 +186,7 @@ impl CallScope {
             lane: options.lane(method),
             destination,
         };
-        let permit = admission.admit(class, replies, self.started_at, self.deadline);
+        let permit = admission.admit(class, max_replies, self.started_at, self.deadline);
         self.permit = Some(permit.ok_or(Rejection::Overloaded)?);
         Ok(())
     }
@@ -190,7 +194,9 @@ impl CallScope {
     /// Reports a successful reply to admission control.
     #[inline]
     pub(crate) fn record_reply(&mut self, node: NodeId) {
-        self.permit.take_if(|permit| permit.record_reply(node));
+        if let Some(permit) = &mut self.permit {
+            permit.record_reply(node);
+        }
     }
 
     #[cold]

@@ -8,5 +8,5 @@ mod response;
 mod stragglers;
 
 pub(crate) use client_streaming::{MessageStreams, upload};
-pub(crate) use request::{EncodedReply, EncodedRequest};
+pub(crate) use request::{EncodedReply, EncodedRequest, Failure};
 pub(crate) use stragglers::StragglerTasks;

@@ -35,6 +35,30 @@ pub(crate) struct EncodedReply {
     pub(crate) server: Option<ServerId>,
 }
 
+/// The error of an RPC, and the server that answered it, if any did.
+#[derive(Debug)]
+pub(crate) struct Failure {
+    pub(crate) status: Status,
+    pub(crate) server: Option<ServerId>,
+}
+
+impl Failure {
+    /// Returns a function that attributes a status to `server`.
+    fn of(server: Option<ServerId>) -> impl Fn(Status) -> Self {
+        move |status| Self { status, server }
+    }
+
+    fn map(self, change: impl FnOnce(Status) -> Status) -> Self {
+        Self::of(self.server)(change(self.status))
+    }
+}
+
+impl From<Status> for Failure {
+    fn from(status: Status) -> Self {
+        Self::of(None)(status)
+    }
+}
+
 impl EncodedRequest {
     /// Encodes `message` in `envelope` once, for all nodes whose manager has these `options`.
     pub(crate) fn new(
@@ -63,7 +87,8 @@ impl EncodedRequest {
     where
         R: Message + Default + 'static,
     {
-        decode(self.exchange(channels, notifier).await?.bytes)
+        let reply = self.exchange(channels, notifier).await;
+        decode(reply.map_err(|failure| failure.status)?.bytes)
     }
 
     /// Sends the request to one node, and returns its stream of encoded replies. Dropping the
@@ -71,17 +96,22 @@ impl EncodedRequest {
     pub(crate) fn replies(
         self,
         channels: Channels,
-    ) -> impl Stream<Item = Result<EncodedReply, Status>> + Send + 'static {
+    ) -> impl Stream<Item = Result<EncodedReply, Failure>> + Send + 'static {
         let (deadline, limit) = (self.head.deadline(), self.head.max_message_size());
         let replies = async move {
             let body = Body::new(FrameBody::new(self.frame?, None));
             let (response, server) = self.head.send(&channels, body).await?;
-            let replies = response::replies(response, &self.head).await?;
-            Ok(replies.map_ok(move |bytes| EncodedReply { bytes, server }))
+            let replies = response::replies(response, &self.head).await;
+            let replies = replies.map_err(Failure::of(server))?;
+            Ok::<_, Failure>(
+                replies
+                    .map_ok(move |bytes| EncodedReply { bytes, server })
+                    .map_err(Failure::of(server)),
+            )
         };
-        replies
-            .try_flatten_stream()
-            .map_err(move |status| normalise(limit.explain(status, "reply"), deadline))
+        replies.try_flatten_stream().map_err(move |failure| {
+            failure.map(|status| normalise(limit.explain(status, "reply"), deadline))
+        })
     }
 
     /// Enqueues the request on the node's message stream for its method. Returns the queue, and
@@ -101,7 +131,7 @@ impl EncodedRequest {
         self,
         channels: Channels,
         notifier: Option<SendNotifier>,
-    ) -> Result<EncodedReply, Status> {
+    ) -> Result<EncodedReply, Failure> {
         let Self { head, frame } = self;
         let reply = async {
             let frame = frame?;
@@ -110,16 +140,20 @@ impl EncodedRequest {
                 let response = h2_client.exchange(move || request.request(()), frame, notifier);
                 let mut response = response.await?;
                 let server = channels.check_response(&mut response)?;
-                let bytes = response::reply(response, &head).await?;
+                let bytes = response::reply(response, &head)
+                    .await
+                    .map_err(Failure::of(server))?;
                 return Ok(EncodedReply { bytes, server });
             }
             let body = Body::new(FrameBody::new(frame, notifier));
             let (response, server) = head.send(&channels, body).await?;
-            let bytes = response::reply(response, &head).await?;
+            let bytes = response::reply(response, &head)
+                .await
+                .map_err(Failure::of(server))?;
             Ok(EncodedReply { bytes, server })
         };
-        let reply = reply.await;
-        reply.map_err(|status| normalise(status, head.deadline()))
+        let reply: Result<_, Failure> = reply.await;
+        reply.map_err(|failure| failure.map(|status| normalise(status, head.deadline())))
     }
 }
 

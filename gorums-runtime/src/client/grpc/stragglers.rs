@@ -53,18 +53,19 @@ impl StragglerTasks {
         &self,
         call: impl Future<Output = ()> + Send + 'static,
         deadline: Deadline,
+        decided_at: Option<Instant>,
         report: impl FnOnce(Status) + Send + 'static,
     ) {
         if self.policy.limit == 0 {
             return;
         }
-        let (policy, since) = (self.policy, self.policy.now());
+        let (policy, since) = (self.policy, self.policy.since(decided_at));
         let (call, abort) = abortable(async move {
             let Some(expiry) = policy.expiry(since, deadline) else {
                 return call.await;
             };
             if timeout_at(expiry, call).await.is_err() {
-                report(policy.error(expiry, deadline));
+                report(policy.error(expiry, deadline.instant()));
             }
         });
         let mut unfinished = self.unfinished.lock();
@@ -104,9 +105,9 @@ mod tests {
     async fn finished_stragglers_are_removed() {
         let stragglers = StragglerTasks::new(StragglerPolicy::new(16_384), Tasks::new());
         // This one never finishes.
-        stragglers.push(std::future::pending(), Deadline::none(), drop);
+        stragglers.push(std::future::pending(), Deadline::none(), None, drop);
         for _ in 0..100 {
-            stragglers.push(std::future::ready(()), Deadline::none(), drop);
+            stragglers.push(std::future::ready(()), Deadline::none(), None, drop);
         }
         let ended = async {
             while stragglers.unfinished.lock().oldest_first.len() > 1 {

@@ -23,7 +23,7 @@ use crate::net::io::{Connection, KeepAlive, Window};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{ClientTls, RotatingCredentials, Verify};
 use crate::rpc::{LocalIdentity, MessageSize, NodeId, NodeSpec, Side, Transport, accept_calls};
-use crate::util::{MAX_TIMER, timer_or};
+use crate::util::{MAX_TIMER, TokenBucket, timer_or};
 use crate::wire::Capacity;
 
 /// A builder for a [`Manager`].
@@ -152,8 +152,9 @@ impl ManagerBuilder {
     /// at most `max_lag`, plus the time to send the data already in HTTP/2 and socket buffers.
     ///
     /// The node may miss a cancelled write. Each cancellation appears in
-    /// [`node_errors`](Manager::node_errors) as `DeadlineExceeded`. Undecided calls and one-way
-    /// messages are not affected. Choose a value well above the latency difference between your
+    /// [`node_errors`](Manager::node_errors) as `DeadlineExceeded`, and in the call's
+    /// [`Rest`](crate::calls::Rest) if it has one. Undecided calls and one-way messages are not affected.
+    /// Choose a value well above the latency difference between your
     /// nearest and farthest replica.
     pub fn max_lag(mut self, max_lag: Duration) -> Self {
         self.limits.stragglers.max_lag = Some(max_lag.min(MAX_TIMER));
@@ -588,6 +589,21 @@ impl ManagerBuilder {
     /// with `with_timeout(Duration::MAX)`. By default, calls have no timeout.
     pub fn default_timeout(mut self, timeout: Duration) -> Self {
         self.messages.default_timeout = Some(timeout);
+        self
+    }
+
+    /// Limits the load that [retries](crate::Retry) add during an outage, with a token bucket for
+    /// each node. By default, retries are unlimited.
+    ///
+    /// Each call that may retry a node adds `share` tokens to its bucket, up to `max_tokens`. A retry
+    /// takes one token, and without one the node's failure is final. With 0.1 and 10, a node that stays
+    /// down gets one retry per ten calls. This resembles gRPC's retry throttling (gRFC A6).
+    ///
+    /// # Panics
+    ///
+    /// Panics if `share` is negative or not finite.
+    pub fn retry_budget(mut self, share: f64, max_tokens: u32) -> Self {
+        self.messages.retry_budget = Some(TokenBucket::new(share, max_tokens));
         self
     }
 

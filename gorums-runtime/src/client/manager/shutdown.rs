@@ -17,9 +17,10 @@ impl Manager {
     /// Call this before the process exits. A quorum call returns while its stragglers are still on their way to the slower
     /// nodes, and a one-way call returns before its message has arrived.
     ///
-    /// It waits until each call with one reply has been answered or has failed, and until the nodes have confirmed all one-way
-    /// messages. It does not wait for streamed replies, or for calls that start later. New one-way calls fail. A node that is
-    /// down is not an error here: [`node_errors`](Self::node_errors) reports failed requests, as always.
+    /// It waits until each call with one reply has ended its last attempt, including retries and the replacements of a thrifty
+    /// call, and until the nodes have confirmed all one-way messages. It does not wait for streamed replies, or for calls that
+    /// start later. New one-way calls fail. A failed call is not an error here, because its caller or
+    /// [`node_errors`](Self::node_errors) reports it.
     ///
     /// ```no_run
     /// # async fn example(manager: gorums_runtime::Manager) {
@@ -31,7 +32,8 @@ impl Manager {
     ///
     /// # Errors
     ///
-    /// If calls were still unanswered at the timeout, or one-way messages were not confirmed. The manager is closed either way.
+    /// If calls were still unanswered at the timeout, or one-way messages were not confirmed. That includes the messages that
+    /// were [lost](crate::Node::lost_messages) before the shutdown. The manager is closed either way.
     ///
     /// # Cancel safety
     ///
@@ -71,7 +73,7 @@ async fn drain(node: &Node) {
     join_all(flushed).await;
     drain.detached.wait().await;
     drain.one_way.wait().await;
-    drain.calls.wait().await;
+    drain.wait_for_calls().await;
 }
 
 struct CloseOnDrop<'a>(&'a Manager);
@@ -96,11 +98,12 @@ struct Unfinished {
 impl Unfinished {
     fn at(node: &Node) -> Option<Self> {
         let drain = &node.info().drain;
-        let calls = drain.calls.len();
+        let calls = drain.calls();
         let lanes = node.lanes().into_iter();
         let unconfirmed =
             lanes.map(|lane| lane.stream.unconfirmed() + lane.message_streams.unconfirmed());
-        let one_way = unconfirmed.sum::<usize>() + drain.one_way.len() + drain.lost();
+        let lost = usize::try_from(node.lost_messages()).unwrap_or(usize::MAX);
+        let one_way = lost.saturating_add(unconfirmed.sum::<usize>() + drain.one_way.len());
         (calls + one_way > 0).then(|| Self {
             node: node.id(),
             calls,
@@ -115,7 +118,7 @@ impl ShutdownError {
         self.0.iter().map(|node| node.calls).sum()
     }
 
-    /// Returns the number of unconfirmed one-way messages, summed over all nodes. It is an upper bound on the loss.
+    /// Returns the number of lost or unconfirmed one-way messages, summed over all nodes. It is an upper bound on the loss.
     pub fn one_way(&self) -> usize {
         self.0.iter().map(|node| node.one_way).sum()
     }

@@ -22,17 +22,17 @@ use tonic::Status;
 use self::aliases::AliasWatch;
 use self::lanes::{Lane, Lanes};
 use crate::client::grpc::{MessageStreams, StragglerTasks};
-use crate::client::node_state::{Connections, LastError, NodeError, NodeInfo, Reports};
-use crate::client::options::{CallOptions, MessageOptions};
+use crate::client::node_state::{Connections, Health, LastError, NodeError, NodeInfo, Reports};
+use crate::client::options::{CallOptions, MessageOptions, StragglerPolicy};
 use crate::client::stream::{CallIds, NodeStream, ReverseService, ReverseStream, StreamOptions};
 use crate::net::channel::Channels;
 use crate::net::dial::Backoff;
 #[cfg(feature = "metrics")]
 use crate::observe::metrics::{
-    NODE_CONNECTED, NODE_CONNECTION_FAILURES, NODE_CONNECTIONS, NODE_LAG, NODE_QUEUE,
-    NODE_QUEUE_LIMIT, NODE_QUEUE_SIZE, NODE_QUEUE_SIZE_LIMIT, NODE_STRAGGLERS, Samples, Source,
+    NODE_CONNECTED, NODE_CONNECTION_FAILURES, NODE_CONNECTIONS, NODE_LAG, NODE_LOST_MESSAGES,
+    NODE_QUEUE, NODE_QUEUE_LIMIT, NODE_QUEUE_SIZE, NODE_QUEUE_SIZE_LIMIT, NODE_STRAGGLERS, Samples,
+    Source,
 };
-use crate::observe::telemetry;
 use crate::rpc::{Address, MethodDescriptor, NodeAddress, NodeId, Transport};
 use crate::util::{RuntimeWatch, TaskGuard, Tasks, debug_fields};
 
@@ -229,42 +229,38 @@ impl Node {
     /// arrive together on a node stream may count as one sample. Time spent connecting and opening
     /// the stream is excluded; see [`opening_time`](Self::opening_time).
     pub fn latency(&self) -> Option<Duration> {
-        self.inner.info.observations.latency()
+        self.health().latency()
     }
 
     /// Returns how long the latest node stream took to open, including connecting. Returns `None`
     /// before the first stream, and with [`Transport::Grpc`].
     pub fn opening_time(&self) -> Option<Duration> {
-        self.inner.info.observations.opening_time()
+        self.health().opening_time()
     }
 
     /// Returns the latest call failure at this node. A later success does not clear it. A one-way
     /// call fails if it cannot be sent or if its stream ends.
     pub fn last_error(&self) -> Option<LastError> {
-        self.inner.info.observations.last_error()
+        self.health().last_error()
     }
 
-    /// Records the outcome of a unary call sent at `sent`.
-    pub(crate) fn observe<T>(
-        &self,
-        sent: Instant,
-        outcome: Result<T, Status>,
-    ) -> Result<T, Status> {
-        match outcome {
-            Ok(reply) => {
-                // Node streams measure latency in their reader.
-                if self.transport() == Transport::Grpc {
-                    // Exclude the time spent connecting.
-                    let connected = self.lane().channels.connected_at().unwrap_or(sent);
-                    self.info()
-                        .observations
-                        .measure(sent.max(connected).elapsed());
-                }
-                telemetry::replied(|| self.info().address(), || sent.elapsed());
-                Ok(reply)
-            }
-            Err(status) => Err(self.info().fail(sent, status)),
-        }
+    /// Returns the number of one-way messages to this node that may have been lost without an error
+    /// for their sender, since the node was added.
+    ///
+    /// It counts detached messages that could not be sent, messages that the node rejected, and
+    /// unconfirmed messages on a broken stream. The node may have handled some of the latter.
+    /// [`Manager::shutdown`](crate::Manager::shutdown) reports this count.
+    pub fn lost_messages(&self) -> u64 {
+        self.health().lost_messages()
+    }
+
+    #[inline]
+    pub(crate) fn health(&self) -> &Health {
+        &self.inner.info.health
+    }
+
+    pub(crate) fn straggler_policy(&self) -> StragglerPolicy {
+        self.inner.limits.stragglers
     }
 
     /// Records and reports the failure of a call sent at `sent`. Returns the error for its caller.
@@ -368,7 +364,7 @@ pub(crate) struct Shared {
 #[cfg(feature = "metrics")]
 impl Source for NodeParts {
     fn sample(&self, samples: &mut Samples) {
-        let (meter, address) = (self.info.observations.meter(), self.info.address());
+        let (meter, address) = (self.info.health.meter(), self.info.address());
         let Some(node) = meter.sample(&address, samples) else {
             return;
         };
@@ -382,6 +378,11 @@ impl Source for NodeParts {
             samples.counter(&NODE_CONNECTIONS, labels(), opened);
             samples.counter(&NODE_CONNECTION_FAILURES, labels(), failed);
         }
+        samples.counter(
+            &NODE_LOST_MESSAGES,
+            labels(),
+            self.info.health.lost_messages(),
+        );
         let lanes = self.lanes.all();
         // The limits apply to each lane, so report the fullest queue.
         let depths = lanes.iter().map(|lane| lane.stream.depth());

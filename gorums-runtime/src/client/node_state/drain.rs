@@ -1,6 +1,6 @@
 //! The requests that a graceful shutdown waits for.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
 
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
@@ -8,19 +8,24 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 /// Tracker of one node's unfinished requests. Each request holds a token until it ends, however it ends.
 #[derive(Debug, Default)]
 pub(crate) struct Drain {
-    /// Calls with one reply. Node streams hand out their tokens only at shutdown, which keeps the cost off the hot path.
-    pub(crate) calls: TaskTracker,
+    /// Calls with one reply. For a call with a single attempt, a node stream hands out the token only at shutdown, which
+    /// keeps the cost off the hot path.
+    calls: TaskTracker,
+    /// Thrifty calls that may still contact the node.
+    standby: TaskTracker,
     /// One-way calls over plain gRPC.
     pub(crate) one_way: TaskTracker,
     /// Detached one-way messages whose send has not yet succeeded or been reported as failed.
     pub(crate) detached: TaskTracker,
-    /// One-way messages that may have been lost since the shutdown began.
-    lost: AtomicUsize,
 }
+
+/// A token that delays the shutdown. A call shares it with its attempts, and the clones count once.
+pub(crate) type DrainToken = Arc<TaskTrackerToken>;
 
 impl Drain {
     pub(crate) fn begin(&self) {
         self.calls.close();
+        self.standby.close();
         self.one_way.close();
         self.detached.close();
     }
@@ -30,17 +35,29 @@ impl Drain {
     }
 
     /// Returns the token of a new call, or `None` during shutdown: steady traffic must not prolong it.
-    pub(crate) fn track_call(&self) -> Option<TaskTrackerToken> {
-        (!self.has_begun()).then(|| self.calls.token())
+    pub(crate) fn track_new_call(&self) -> Option<DrainToken> {
+        (!self.has_begun()).then(|| self.track_call())
     }
 
-    pub(crate) fn record_loss(&self, messages: usize) {
-        if self.has_begun() {
-            self.lost.fetch_add(messages, Ordering::Relaxed);
-        }
+    /// Returns the token of a call that started before the shutdown.
+    pub(crate) fn track_call(&self) -> DrainToken {
+        Arc::new(self.calls.token())
     }
 
-    pub(crate) fn lost(&self) -> usize {
-        self.lost.load(Ordering::Relaxed)
+    /// Returns the token of a new call that has not contacted the node yet, or `None` during shutdown.
+    pub(crate) fn track_standby(&self) -> Option<TaskTrackerToken> {
+        (!self.has_begun()).then(|| self.standby.token())
+    }
+
+    /// Returns the number of calls that have contacted the node, and still await its outcome.
+    pub(crate) fn calls(&self) -> usize {
+        self.calls.len()
+    }
+
+    /// Waits until the shutdown has begun, and no earlier call can send another request to the node.
+    pub(crate) async fn wait_for_calls(&self) {
+        // A call takes its token for `calls` before it leaves `standby`.
+        self.standby.wait().await;
+        self.calls.wait().await;
     }
 }

@@ -50,6 +50,7 @@ pub struct CallOptions {
     pub(crate) cancel_rest: bool,
     pub(crate) is_independent: bool,
     pub(crate) never_shed: bool,
+    pub(crate) observes_failures: bool,
     retry: Option<Arc<Retry>>,
     lane: Option<&'static str>,
     /// Whether `with_options` adds these options to those of the handle.
@@ -66,6 +67,7 @@ debug_fields!(CallOptions, |it| {
     cancel_rest: it.cancel_rest,
     is_independent: it.is_independent,
     never_shed: it.never_shed,
+    observes_failures: it.observes_failures,
     retry: it.retry,
     lane: it.lane,
     inherits: it.inherits,
@@ -153,6 +155,15 @@ impl CallOptions {
     /// simultaneous cancellations as an attack and close the connection.
     pub fn cancel_rest(mut self) -> Self {
         self.cancel_rest = true;
+        self
+    }
+
+    /// Runs the quorum function after each failure too, even before the first reply.
+    ///
+    /// The function can then give up as soon as too many nodes have [failed](crate::Replies::failed),
+    /// instead of waiting for a silent node. It must be prepared for empty [`Replies`](crate::Replies).
+    pub fn observe_failures(mut self) -> Self {
+        self.observes_failures = true;
         self
     }
 
@@ -248,6 +259,7 @@ impl CallOptions {
             is_independent: self.is_independent || base.is_independent,
             lane: self.lane.or(base.lane),
             never_shed: self.never_shed || base.never_shed,
+            observes_failures: self.observes_failures || base.observes_failures,
             retry: self.retry.or(base.retry),
             inherits: false,
             interceptors: base.interceptors.around(&self.interceptors),
@@ -316,6 +328,13 @@ macro_rules! option_methods {
         /// [`CallOptions::cancel_rest`](crate::CallOptions::cancel_rest).
         pub fn cancel_rest(mut self) -> Self {
             self.$($options)+ = self.$($options)+.cancel_rest();
+            self
+        }
+
+        /// Runs the quorum function after each failure too, even before the first reply. See
+        /// [`CallOptions::observe_failures`](crate::CallOptions::observe_failures).
+        pub fn observe_failures(mut self) -> Self {
+            self.$($options)+ = self.$($options)+.observe_failures();
             self
         }
 

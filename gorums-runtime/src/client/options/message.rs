@@ -9,7 +9,7 @@ use super::interceptor::ClientInterceptors;
 use crate::client::admission::Admission;
 use crate::observe::metrics::ClientMeter;
 use crate::rpc::{MessageSize, Side};
-use crate::util::{debug_fields, metadata_keys};
+use crate::util::{TokenBucket, debug_fields, metadata_keys};
 use crate::wire::Capacity;
 
 /// The message options shared by all nodes of a manager.
@@ -33,6 +33,8 @@ pub(crate) struct MessageOptions {
     pub(crate) meter: ClientMeter,
     /// `None` unless admission control is enabled.
     pub(crate) admission: Option<Admission>,
+    /// The template of each node's retry budget. `None` if retries are unlimited.
+    pub(crate) retry_budget: Option<TokenBucket>,
 }
 
 impl MessageOptions {
@@ -55,6 +57,7 @@ impl MessageOptions {
             interceptors: ClientInterceptors::default(),
             meter: ClientMeter::default(),
             admission: None,
+            retry_budget: None,
         }
     }
 }

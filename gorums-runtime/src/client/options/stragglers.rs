@@ -26,10 +26,10 @@ impl StragglerPolicy {
         }
     }
 
-    /// Returns the start time of a new straggler. Skips reading the clock if nothing needs it.
+    /// Returns the start time of a new straggler: `decided_at`, or else now. Skips reading the clock if nothing needs it.
     #[inline]
-    pub(crate) fn now(&self) -> Option<Instant> {
-        (self.reports_lag || self.max_lag.is_some()).then(Instant::now)
+    pub(crate) fn since(&self, decided_at: Option<Instant>) -> Option<Instant> {
+        decided_at.or_else(|| (self.reports_lag || self.max_lag.is_some()).then(Instant::now))
     }
 
     /// Returns when a straggler expires: at its call's `deadline`, or after the maximum lag.
@@ -44,14 +44,19 @@ impl StragglerPolicy {
     }
 
     /// Returns the error of a straggler that expired at `expiry`.
-    pub(crate) fn error(&self, expiry: Instant, deadline: Deadline) -> Status {
-        match self.max_lag {
-            Some(max_lag) if deadline.instant() != Some(expiry) => {
-                Status::deadline_exceeded(format!(
-                    "the request was cancelled: the node lags more than {max_lag:?} behind the quorum (max_lag)"
-                ))
-            }
-            _ => Deadline::exceeded(),
+    pub(crate) fn error(&self, expiry: Instant, deadline: Option<Instant>) -> Status {
+        if deadline == Some(expiry) {
+            Deadline::exceeded()
+        } else {
+            self.lag_exceeded()
         }
+    }
+
+    /// Returns the error of a straggler that has exceeded the maximum lag.
+    pub(crate) fn lag_exceeded(&self) -> Status {
+        let max_lag = self.max_lag.unwrap_or_default();
+        Status::deadline_exceeded(format!(
+            "the request was cancelled: the node lags more than {max_lag:?} behind the quorum (max_lag)"
+        ))
     }
 }

@@ -21,7 +21,7 @@ use super::reverse::{ReverseCalls, ReverseService};
 use super::shared_state::SharedState;
 use super::state::{Answer, Arrival, Interrupted, NeedsOpen, Request, StreamState};
 use super::stragglers::TimerChange;
-use crate::client::node_state::NodeInfo;
+use crate::client::node_state::{NodeInfo, Scrutiny};
 use crate::client::options::StragglerPolicy;
 use crate::net::channel::Channels;
 use crate::net::dial::Backoff;
@@ -183,8 +183,13 @@ impl Driver {
 
     /// Turns a decided call into a straggler, and updates the expiry timer.
     #[inline]
-    pub(super) fn detach(self: &Arc<Self>, number: CallNumber, deadline: Deadline) {
-        let timer = self.state.lock().detach(number, deadline);
+    pub(super) fn detach(
+        self: &Arc<Self>,
+        number: CallNumber,
+        deadline: Deadline,
+        decided_at: Option<Instant>,
+    ) {
+        let timer = self.state.lock().detach(number, deadline, decided_at);
         match timer {
             TimerChange::Same => {}
             TimerChange::Earlier => self.earlier.notify_one(),
@@ -210,7 +215,7 @@ impl Driver {
             }
             let late = self.state.lock().expire(Instant::now());
             for (request, error) in late {
-                self.info.fail(request.started(), error);
+                self.info.fail_attempt(request.attempt(), error);
             }
         }
     }
@@ -259,7 +264,7 @@ impl Driver {
             state.open(is_extended);
             state.queue().opened().unwrap_or(start)
         };
-        self.info.observations.open(opened - start);
+        self.info.health.record_opening(opened - start);
         if self.is_default_lane && !is_recorded {
             self.info.connection.open();
         }
@@ -343,11 +348,7 @@ impl Driver {
     ) {
         let answer = self.state.lock().answer(message, arrival, woken);
         match answer {
-            Answer::Only(request) => {
-                if let Some(latency) = request.answer(message, arrival, woken) {
-                    self.info.observations.measure(latency);
-                }
-            }
+            Answer::Only(request) => request.answer(message, arrival, woken),
             Answer::Delivered => {}
             Answer::Late(request) => self.observe_late(&request, message, arrival),
             Answer::Unexpected => self.observe_unexpected(message, arrival),
@@ -356,13 +357,13 @@ impl Driver {
 
     /// Records the outcome of a straggler.
     fn observe_late(&self, request: &Request, message: &StreamMessage<'_>, arrival: &Arrival) {
+        let attempt = request.attempt();
         if let Some(status) = message.failure() {
-            self.info.fail(request.started(), status);
-        } else if let Some(latency) = arrival.measured(request.started()) {
-            if !request.streams_replies() {
-                self.info.observations.measure(latency);
-            }
-            telemetry::replied(|| self.info.address(), || latency);
+            self.info.fail_attempt(attempt, status);
+        } else {
+            let latency = arrival.measured(attempt.sent_at);
+            self.info
+                .record_reply(attempt, latency, Scrutiny::Unchecked);
         }
     }
 
@@ -383,6 +384,7 @@ impl Driver {
             && let Some(status) = message.failure()
             && self.rejections.record(index, self.call_ids.one_way_calls())
         {
+            self.info.health.record_loss(1);
             self.info.fail(arrival.at, status);
         }
     }
@@ -420,7 +422,10 @@ impl Driver {
         for request in requests {
             match request.fail(&end.status) {
                 Ok(reader) => reader.into_iter().for_each(Waker::wake),
-                Err(decided) => drop(self.info.fail(decided.started(), end.status.clone())),
+                Err(decided) => drop(
+                    self.info
+                        .fail_attempt(decided.attempt(), end.status.clone()),
+                ),
             }
         }
         self.open_if(needs_open);

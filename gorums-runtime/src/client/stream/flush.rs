@@ -24,7 +24,7 @@ impl Driver {
         if self.info.messages.is_legacy && self.state.lock().unconfirmed() > 0 {
             // A Go server drops its unsent replies at a half-close.
             self.info.drain.detached.wait().await;
-            self.info.drain.calls.wait().await;
+            self.info.drain.wait_for_calls().await;
         }
         // A barrier confirms nothing if GOAWAY moves it to the next stream.
         while self.state.lock().unconfirmed() > 0 && self.barrier().await.is_ok() {}
@@ -47,7 +47,7 @@ impl Driver {
         }
         .encode_empty()?;
         let (channel, mut batch) = ReplyChannel::new(&FLUSH, 1, DEFAULT_REPLY_LIMIT);
-        let origin = Origin::Call(number, Request::new(&channel, 0, Instant::now(), false));
+        let origin = Origin::Call(number, Request::new(&channel, 0, Instant::now(), None));
         let needs_open = self.state.lock().send_barrier(frame, origin);
         self.open_if(needs_open);
         if self.info.messages.is_legacy {
@@ -57,7 +57,9 @@ impl Driver {
         poll_fn(|cx| channel.poll_take(&mut batch, cx)).await;
         match batch.next() {
             // Servers that do not know the method reject it in order, which is just as good.
-            Some((_, Event::Failed(status))) if status.code() != Code::Unimplemented => Err(status),
+            Some((_, Event::Failed(status, _))) if status.code() != Code::Unimplemented => {
+                Err(status)
+            }
             _ => Ok(()),
         }
     }

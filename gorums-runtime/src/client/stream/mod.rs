@@ -173,7 +173,8 @@ impl NodeStream {
 
     /// Makes the node's shutdown wait for the calls in flight.
     pub(crate) fn track_calls(&self) {
-        self.0.state.lock().track_calls(&self.0.info.drain.calls);
+        let drain = &self.0.info.drain;
+        self.0.state.lock().track_calls(|| drain.track_call());
     }
 
     /// Waits until the node has confirmed all one-way messages, or cannot do so.
@@ -250,9 +251,14 @@ impl NodeStream {
 
     /// Turns a decided call into a straggler, unless the node has already answered.
     #[inline]
-    pub(crate) fn detach(&self, number: CallNumber, deadline: Deadline) {
+    pub(crate) fn detach(
+        &self,
+        number: CallNumber,
+        deadline: Deadline,
+        decided_at: Option<Instant>,
+    ) {
         for driver in self.drivers() {
-            driver.detach(number, deadline);
+            driver.detach(number, deadline, decided_at);
         }
     }
 

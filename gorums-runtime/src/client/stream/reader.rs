@@ -108,7 +108,7 @@ impl Reader<'_> {
             is_measured: true,
             server: self.server,
         };
-        let measures_each = driver.info.observations.samples_every_reply();
+        let measures_each = driver.info.health.samples_every_reply();
         while let Some(received) = messages.next()? {
             let Received::Message(message) = received else {
                 handle_invalid(driver, *stream, received, reverse.is_some(), &arrival);

@@ -65,8 +65,8 @@ pub(crate) enum Event {
     },
     /// The node has sent its last reply.
     End,
-    /// The call failed on the node.
-    Failed(Status),
+    /// The call failed on the node. The server is set if the error is its answer.
+    Failed(Status, Option<ServerId>),
 }
 
 /// An encoded reply. The type is kept small because it moves between threads.
@@ -127,6 +127,10 @@ impl ReplyChannel {
                 }
             });
         }
+    }
+
+    pub(super) fn method(&self) -> &'static MethodDescriptor {
+        self.method
     }
 
     /// Returns `true` if `name` is the full name of this call's method.
@@ -234,6 +238,12 @@ impl EventBatch {
     pub(crate) fn next(&mut self) -> Option<(usize, Event)> {
         let (index, event) = self.events.pop_front()?;
         Some((index as usize, event))
+    }
+
+    /// Adds a local failure of the node at `index`.
+    pub(crate) fn push_failure(&mut self, index: usize, status: Status) {
+        self.events
+            .push_back((index as u32, Event::Failed(status, None)));
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -7,14 +7,13 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use tokio_util::task::TaskTracker;
-use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
 use super::draining::DrainingStream;
 use super::reply_channel::{Event, ReplyChannel};
 use super::stragglers::{Stragglers, TimerChange};
 use super::unacked::{RequestEnd, SMALL_FRAME_BYTES, Unacked};
+use crate::client::node_state::{Attempt, DrainToken};
 use crate::client::options::StragglerPolicy;
 use crate::rpc::status::never_sent;
 use crate::rpc::{Deadline, SendNotifier, ServerId};
@@ -56,14 +55,12 @@ pub(super) struct StreamState {
 pub(crate) struct Request {
     /// The call's reply channel and the node's index in the call. `None` for a straggler.
     channel: Option<(Arc<ReplyChannel>, usize)>,
-    /// When the call contacted the node.
-    started: Instant,
-    streams_replies: bool,
+    attempt: Attempt,
     /// The stream that carries the request. `None` if it is not enqueued yet, or if the stream
     /// ended before sending it.
     stream: Option<StreamNumber>,
     /// Set while a shutdown waits for the request.
-    drain: Option<TaskTrackerToken>,
+    drain: Option<DrainToken>,
 }
 
 /// The call that a message belongs to.
@@ -127,28 +124,27 @@ impl Request {
     pub(crate) fn new(
         channel: &Arc<ReplyChannel>,
         index: usize,
-        started: Instant,
-        streams_replies: bool,
+        sent_at: Instant,
+        drain: Option<DrainToken>,
     ) -> Self {
+        let method = channel.method();
         Self {
             channel: Some((Arc::clone(channel), index)),
-            started,
-            streams_replies,
+            attempt: Attempt { method, sent_at },
             stream: None,
-            drain: None,
+            drain,
         }
     }
 
-    pub(super) fn started(&self) -> Instant {
-        self.started
+    pub(super) fn attempt(&self) -> Attempt {
+        self.attempt
     }
 
-    pub(super) fn streams_replies(&self) -> bool {
-        self.streams_replies
+    fn streams_replies(&self) -> bool {
+        self.attempt.method.streams_replies()
     }
 
-    /// Delivers a unary reply to the call, and adds the caller's waker to `woken`. Returns the
-    /// latency if it is sampled.
+    /// Delivers a unary reply to the call, and adds the caller's waker to `woken`.
     ///
     /// This runs without the stream's lock, because the request is no longer in the table.
     #[inline]
@@ -157,15 +153,17 @@ impl Request {
         message: &StreamMessage<'_>,
         arrival: &Arrival,
         woken: &mut Vec<Waker>,
-    ) -> Option<Duration> {
-        let (channel, index) = self.channel.as_ref()?;
-        if let Some(failure) = failure(channel, message) {
-            woken.extend(channel.push(*index, Event::Failed(failure)));
-            return None;
-        }
-        let latency = arrival.measured(self.started);
-        woken.extend(channel.push_reply(*index, message.payload(), latency, arrival.server));
-        latency
+    ) {
+        let Some((channel, index)) = &self.channel else {
+            return;
+        };
+        woken.extend(match failure(channel, message) {
+            Some(failure) => channel.push(*index, Event::Failed(failure, arrival.server)),
+            None => {
+                let latency = arrival.measured(self.attempt.sent_at);
+                channel.push_reply(*index, message.payload(), latency, arrival.server)
+            }
+        });
     }
 
     /// Fails the request and returns the caller's waker. A straggler has no caller, so it is
@@ -178,7 +176,7 @@ impl Request {
             Some(_) => status.clone(),
             None => never_sent(status),
         };
-        Ok(channel.push(*index, Event::Failed(failure)))
+        Ok(channel.push(*index, Event::Failed(failure, None)))
     }
 }
 
@@ -264,12 +262,14 @@ impl StreamState {
         self.admit()
     }
 
-    /// Removes a parked message. The caller must then call `admit`, since smaller messages behind
-    /// it may fit.
-    fn remove_parked(&mut self, number: CallNumber) {
+    /// Removes a parked message, and returns its request. The caller must then call `admit`, since
+    /// smaller messages behind it may fit.
+    fn remove_parked(&mut self, number: CallNumber) -> Option<Request> {
         let mut parked = self.parked.iter();
-        if let Some(index) = parked.position(|(_, origin)| origin.number() == number) {
-            self.parked.remove(index);
+        let index = parked.position(|(_, origin)| origin.number() == number)?;
+        match self.parked.remove(index)? {
+            (_, Origin::Call(_, request)) => Some(request),
+            (_, Origin::OneWay(..)) => None,
         }
     }
 
@@ -349,7 +349,7 @@ impl StreamState {
         let Entry::Occupied(request) = self.requests.entry(number) else {
             return Answer::Unexpected;
         };
-        if request.get().streams_replies {
+        if request.get().streams_replies() {
             return self.answer_streamed(number, message, arrival, woken);
         }
         let request = request.remove();
@@ -387,10 +387,10 @@ impl StreamState {
             return Answer::Late(late);
         };
         let event = match failure(channel, message) {
-            Some(failure) => Event::Failed(failure),
+            Some(failure) => Event::Failed(failure, arrival.server),
             None if message.has(END) => Event::End,
             None => {
-                let latency = arrival.measured(request.started);
+                let latency = arrival.measured(request.attempt.sent_at);
                 match channel.push_streamed_reply(
                     *index,
                     message.payload(),
@@ -401,7 +401,7 @@ impl StreamState {
                         woken.extend(reader);
                         return Answer::Delivered;
                     }
-                    Err(status) => Event::Failed(status),
+                    Err(status) => Event::Failed(status, arrival.server),
                 }
             }
         };
@@ -422,12 +422,17 @@ impl StreamState {
 
     /// Turns a decided call into a straggler until `deadline`. Cancels the oldest straggler if
     /// there are too many.
-    pub(super) fn detach(&mut self, number: CallNumber, deadline: Deadline) -> TimerChange {
+    pub(super) fn detach(
+        &mut self,
+        number: CallNumber,
+        deadline: Deadline,
+        decided_at: Option<Instant>,
+    ) -> TimerChange {
         let Some(request) = self.requests.get_mut(&number) else {
             return TimerChange::Same;
         };
         request.channel = None;
-        let timer = self.stragglers.begin(number, deadline);
+        let timer = self.stragglers.begin(number, deadline, decided_at);
         if let Some(oldest) = self.stragglers.excess(&self.requests) {
             self.cancel(oldest);
         }
@@ -437,10 +442,7 @@ impl StreamState {
     /// Cancels a call, and notifies the node if it supports cancellation. Returns the request if it
     /// was unanswered.
     pub(super) fn cancel(&mut self, number: CallNumber) -> Option<Request> {
-        let request = self.forget(number);
-        if request.is_none() {
-            self.remove_parked(number);
-        }
+        let request = self.forget(number).or_else(|| self.remove_parked(number));
         self.remove_queued(number);
         let current = self.queue.stream();
         let stream = request.as_ref().and_then(|it| it.stream).unwrap_or(current);
@@ -497,8 +499,8 @@ impl StreamState {
         self.queue.close();
     }
 
-    /// Adds the requests in flight to `tracker`, except those with streamed replies, which may never end.
-    pub(super) fn track_calls(&mut self, tracker: &TaskTracker) {
+    /// Gives the requests in flight a `token`, except those with streamed replies, which may never end.
+    pub(super) fn track_calls(&mut self, token: impl Fn() -> DrainToken) {
         let waiting = self
             .parked
             .iter_mut()
@@ -507,7 +509,9 @@ impl StreamState {
                 Origin::OneWay(..) => None,
             });
         for request in self.requests.values_mut().chain(waiting) {
-            request.drain = (!request.streams_replies).then(|| tracker.token());
+            if !request.streams_replies() {
+                request.drain.get_or_insert_with(&token);
+            }
         }
     }
 
@@ -621,7 +625,8 @@ impl StreamState {
 
     /// Cancels and returns the stragglers that have expired at `now`.
     pub(super) fn expire(&mut self, now: Instant) -> Vec<(Request, Status)> {
-        let late = self.stragglers.passed(now, &self.requests).into_iter();
+        let is_unanswered = |number| self.requests.contains_key(&number);
+        let late = self.stragglers.passed(now, is_unanswered).into_iter();
         late.filter_map(|(number, error)| Some((self.cancel(number)?, error)))
             .collect()
     }

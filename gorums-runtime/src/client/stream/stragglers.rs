@@ -1,6 +1,7 @@
 //! Stragglers on a node stream: unanswered requests of calls that are already decided.
 
-use std::collections::{HashMap, VecDeque};
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, HashMap, VecDeque};
 
 use tokio::time::Instant;
 use tonic::Status;
@@ -10,7 +11,7 @@ use crate::client::options::StragglerPolicy;
 use crate::rpc::Deadline;
 use crate::wire::{CallNumber, HashCallNumber};
 
-/// The slack for stale entries. The list is compacted when it exceeds twice the number of
+/// The slack for stale entries. Each list is compacted when it exceeds twice the number of
 /// stragglers plus this value.
 const MAX_STALE_ENTRIES: usize = 1024;
 
@@ -22,6 +23,8 @@ pub(super) struct Stragglers {
     len: usize,
     /// In order of decision. Entries of ended calls are removed lazily.
     oldest_first: VecDeque<Straggler>,
+    /// The stragglers that can expire, earliest first, each with its call's deadline. Also cleaned lazily.
+    expiries: BinaryHeap<Reverse<(Instant, CallNumber, Option<Instant>)>>,
     /// When the expiry timer fires, if it is running.
     pub(super) timer: Option<Instant>,
 }
@@ -29,8 +32,8 @@ pub(super) struct Stragglers {
 #[derive(Debug)]
 struct Straggler {
     number: CallNumber,
-    deadline: Deadline,
     /// When the call was decided, if the policy needs to know.
+    #[cfg_attr(not(feature = "metrics"), expect(dead_code))]
     since: Option<Instant>,
 }
 
@@ -52,6 +55,7 @@ impl Stragglers {
             policy,
             len: 0,
             oldest_first: VecDeque::new(),
+            expiries: BinaryHeap::new(),
             timer: None,
         }
     }
@@ -72,15 +76,19 @@ impl Stragglers {
 
     /// Adds a call that was decided.
     #[inline]
-    pub(super) fn begin(&mut self, number: CallNumber, deadline: Deadline) -> TimerChange {
+    pub(super) fn begin(
+        &mut self,
+        number: CallNumber,
+        deadline: Deadline,
+        decided_at: Option<Instant>,
+    ) -> TimerChange {
         self.len += 1;
-        let since = self.policy.now();
-        self.oldest_first.push_back(Straggler {
-            number,
-            deadline,
-            since,
-        });
-        match (self.policy.expiry(since, deadline), self.timer) {
+        let since = self.policy.since(decided_at);
+        self.oldest_first.push_back(Straggler { number, since });
+        let expiry = self.policy.expiry(since, deadline);
+        self.expiries
+            .extend(expiry.map(|at| Reverse((at, number, deadline.instant()))));
+        match (expiry, self.timer) {
             (Some(at), None) if self.policy.limit > 0 => {
                 self.timer = Some(at);
                 TimerChange::New
@@ -100,9 +108,15 @@ impl Stragglers {
         if self.len == 0 {
             self.oldest_first.clear();
             self.oldest_first.shrink_to(MAX_STALE_ENTRIES);
-        } else if self.oldest_first.len() > 2 * self.len + MAX_STALE_ENTRIES {
+            self.expiries.clear();
+            self.expiries.shrink_to(MAX_STALE_ENTRIES);
+        } else if self.oldest_first.len().max(self.expiries.len())
+            > 2 * self.len + MAX_STALE_ENTRIES
+        {
             self.oldest_first
                 .retain(|it| requests.contains_key(&it.number));
+            self.expiries
+                .retain(|Reverse((_, number, _))| requests.contains_key(number));
         }
     }
 
@@ -121,29 +135,49 @@ impl Stragglers {
     pub(super) fn passed(
         &mut self,
         now: Instant,
-        requests: &Requests,
+        is_unanswered: impl Fn(CallNumber) -> bool,
     ) -> Vec<(CallNumber, Status)> {
         self.timer = None;
         let mut passed = Vec::new();
-        for Straggler {
-            number,
-            deadline,
-            since,
-        } in &self.oldest_first
-        {
-            let Some(at) = self
-                .policy
-                .expiry(*since, *deadline)
-                .filter(|_| requests.contains_key(number))
-            else {
-                continue;
-            };
-            if at <= now {
-                passed.push((*number, self.policy.error(at, *deadline)));
-            } else {
-                self.timer = Some(self.timer.map_or(at, |timer| timer.min(at)))
+        while let Some(&Reverse((at, number, deadline))) = self.expiries.peek() {
+            if is_unanswered(number) {
+                if at > now {
+                    self.timer = Some(at);
+                    break;
+                }
+                passed.push((number, self.policy.error(at, deadline)));
             }
+            self.expiries.pop();
         }
         passed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn tick_visits_only_the_stragglers_that_expire() {
+        const STRAGGLERS: u64 = 9000;
+        let mut stragglers = Stragglers::new(StragglerPolicy::new(usize::MAX));
+        let start = Instant::now();
+        // Timeouts differ, so stragglers do not expire in the order of their decisions.
+        let tick = |index| start + Duration::from_millis(index * 7 % STRAGGLERS);
+        for index in 0..STRAGGLERS {
+            stragglers.begin(CallNumber::call(index), Deadline::at(tick(index)), None);
+        }
+        let visits = Cell::new(0);
+        for ms in 0..STRAGGLERS {
+            let passed = stragglers.passed(start + Duration::from_millis(ms), |_| {
+                visits.update(|visits| visits + 1);
+                true
+            });
+            assert_eq!(passed.len(), 1);
+        }
+        assert!(visits.get() <= 2 * STRAGGLERS, "{visits:?}");
     }
 }

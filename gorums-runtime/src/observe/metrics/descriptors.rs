@@ -90,6 +90,8 @@ catalogue! {
         "Bytes in the send queue of a node";
     NODE_QUEUE_SIZE_LIMIT: Gauge "gorums.client.node.queue.size.limit" "By" NODE_LABELS,
         "Maximum number of bytes in the send queue of a node";
+    NODE_LOST_MESSAGES: Counter "gorums.client.node.lost_messages" "{message}" NODE_LABELS,
+        "One-way messages to a node that may have been lost";
     NODE_STRAGGLERS: Gauge "gorums.client.node.stragglers" "{call}" NODE_LABELS,
         "Decided calls that a node has not answered yet";
     NODE_LAG: Gauge "gorums.client.node.lag" "ms" NODE_LABELS,

@@ -49,6 +49,7 @@
 //! | `gorums.client.node.queue.messages.limit` | gauge | `{message}` | *node* | maximum number of queued messages; see [`queue_limit`](crate::ManagerBuilder::queue_limit) |
 //! | `gorums.client.node.queue.size` | gauge | `By` | *node* | bytes in the send queue |
 //! | `gorums.client.node.queue.size.limit` | gauge | `By` | *node* | maximum number of queued bytes |
+//! | `gorums.client.node.lost_messages` | counter | `{message}` | *node* | one-way messages that [may have been lost](crate::Node::lost_messages) |
 //! | `gorums.client.node.stragglers` | gauge | `{call}` | *node* | decided calls that the node has not answered yet |
 //! | `gorums.client.node.lag` | gauge | `ms` | *node* | time since the oldest of those calls was decided |
 //! | `gorums.client.node.dropped_one_way_calls` | counter | `{call}` | *node* | detached one-way calls dropped for lack of capacity |
@@ -101,9 +102,9 @@ mod thread_number;
 
 pub use descriptors::{Description, Kind};
 pub(crate) use descriptors::{
-    NODE_CONNECTED, NODE_CONNECTION_FAILURES, NODE_CONNECTIONS, NODE_LAG, NODE_QUEUE,
-    NODE_QUEUE_LIMIT, NODE_QUEUE_SIZE, NODE_QUEUE_SIZE_LIMIT, NODE_STRAGGLERS, SERVER_STREAMS,
-    SERVER_UNREAD,
+    NODE_CONNECTED, NODE_CONNECTION_FAILURES, NODE_CONNECTIONS, NODE_LAG, NODE_LOST_MESSAGES,
+    NODE_QUEUE, NODE_QUEUE_LIMIT, NODE_QUEUE_SIZE, NODE_QUEUE_SIZE_LIMIT, NODE_STRAGGLERS,
+    SERVER_STREAMS, SERVER_UNREAD,
 };
 pub(crate) use recorders::{
     Began, CallMeter, ClientMeter, HandlerBurst, HandlerMeter, HandlerTimer, NodeMeter,

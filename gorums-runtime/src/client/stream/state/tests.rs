@@ -72,8 +72,7 @@ impl Call {
     }
 
     fn origin(&self) -> Origin {
-        let streams = self.channel.is_of_method(b"proto.Storage.Watch");
-        let request = Request::new(&self.channel, 0, now(), streams);
+        let request = Request::new(&self.channel, 0, now(), None);
         Origin::Call(self.number, request)
     }
 
@@ -84,7 +83,7 @@ impl Call {
         let name = |(_, event)| match event {
             Event::Reply { .. } => "reply".to_string(),
             Event::End => "end".to_string(),
-            Event::Failed(status) => format!("{:?}", Status::code(&status)),
+            Event::Failed(status, _) => format!("{:?}", Status::code(&status)),
         };
         events.map(name).collect()
     }
@@ -335,7 +334,7 @@ fn broken_stream_fails_its_requests_but_not_parked_ones() {
     let _ = state.send(&frame(calls[0].number, 500), calls[0].origin());
     assert_eq!(sent(&mut state), [1]);
     let _ = state.send(&frame(calls[1].number, 900), calls[1].origin());
-    let _ = state.detach(calls[0].number, Deadline::none());
+    let _ = state.detach(calls[0].number, Deadline::none(), None);
     let waits = frame(calls[2].number, 500);
     let _ = state.park(waits, calls[2].origin());
     let broken = state.fail_stream(StreamNumber::FIRST, StreamNumber::FIRST.next());
@@ -382,9 +381,15 @@ fn stragglers_are_bounded_by_limit_and_deadline() {
     }
     assert_eq!(sent(&mut state), [1, 2, 3]);
     let at = |seconds| Deadline::at(begin + Duration::from_secs(seconds));
-    assert_eq!(state.detach(calls[0].number, at(5)), TimerChange::New);
-    assert_eq!(state.detach(calls[1].number, at(4)), TimerChange::Earlier);
-    assert_eq!(state.detach(calls[2].number, at(6)), TimerChange::Same);
+    assert_eq!(state.detach(calls[0].number, at(5), None), TimerChange::New);
+    assert_eq!(
+        state.detach(calls[1].number, at(4), None),
+        TimerChange::Earlier
+    );
+    assert_eq!(
+        state.detach(calls[2].number, at(6), None),
+        TimerChange::Same
+    );
     assert_eq!(sent(&mut state), [-1]);
     assert_eq!(reply(&mut state, calls[0].number), "unexpected");
     assert_eq!(state.expire(begin + Duration::from_secs(4)).len(), 1);
@@ -528,7 +533,9 @@ impl Run {
                 .state
                 .waiting()
                 .any(|waiting| waiting == tracked.call.number);
-            let _ = self.state.detach(tracked.call.number, Deadline::none());
+            let _ = self
+                .state
+                .detach(tracked.call.number, Deadline::none(), None);
             if was_waiting {
                 tracked.ends.push("decided");
             }

@@ -1,43 +1,41 @@
 //! Thrifty calls, which contact one quorum first, and the strategies that pick it.
 
-mod health;
-mod hedge;
-
 use std::sync::Arc;
 use std::time::Duration;
 
 use gorums_quorum::Quorums;
-use tokio::time::Instant;
 use tonic::Code;
 
-use self::health::Health;
-use self::hedge::{Budget, Delay};
 use crate::rpc::NodeId;
-use crate::util::{comma_separated, debug_fields, debug_is_text};
+use crate::util::{TokenBucket, comma_separated, debug_fields, debug_is_text};
+
+const DEFAULT_TOKENS_PER_CALL: f64 = 0.1;
+const DEFAULT_MAX_TOKENS: u32 = 10;
 
 /// A policy that sends a call to one quorum first, and to other nodes only when needed.
 ///
 /// A thrifty call picks a quorum and sends the request to those nodes. If one of them fails, the
 /// call immediately contacts a replacement. With [`hedge_after`](Self::hedge_after), it also
 /// contacts a replacement for a slow node and uses whichever reply arrives first. This is known as
-/// hedging (Dean and Barroso 2013). If all contacted nodes have answered and the call is still
-/// undecided, it contacts all remaining nodes.
+/// hedging (Dean and Barroso 2013). If a quorum has replied and the call is still undecided, it
+/// contacts all remaining nodes as soon as the other requests have ended or are late.
 ///
-/// A hedged call that is undecided after half of its timeout also contacts all remaining nodes,
-/// regardless of the hedging delay and budget.
+/// A node is *demoted* when it cannot be reached, a call times out on it, its replacement overtakes
+/// it, or its reply is rejected. All calls of a manager contribute to this. Thrifty calls then avoid
+/// the node until its next reply. At intervals that grow to two seconds, a call sends it a *probe*
+/// in addition to a full quorum, and does not wait for it.
 ///
-/// A node that stops replying is demoted when its replacement overtakes it or a call times out on
-/// it. Calls then avoid the node, except for single probes at intervals that grow to two seconds.
-/// Its next reply ends the demotion. Without hedging, a call that probes a hung node times out.
-///
-/// Otherwise, a thrifty call behaves like any other. Each node is contacted at most once,
-/// and a node that was not contacted counts as neither a reply nor a failure. Deadlines,
-/// interceptors and [`cancel_rest`](crate::CallOptions::cancel_rest) apply as usual. The method
-/// must be declared idempotent in its proto file; see
+/// Otherwise, a thrifty call behaves like any other. A node that was not contacted counts as neither
+/// a reply nor a failure. Deadlines, interceptors and
+/// [`cancel_rest`](crate::CallOptions::cancel_rest) apply as usual, except that `cancel_rest` lets
+/// a unary probe finish. The method must be declared idempotent in its proto file; see
 /// [`CallOptions::with_thrifty`](crate::CallOptions::with_thrifty).
 ///
-/// Reuse one `Thrifty` for many calls. All calls that use it or its clones share the hedging budget
-/// and the latency measurements.
+/// **Replacements reorder writes.** A replacement or hedged request is sent after the requests of
+/// calls that started later, so a node may apply two writes in reverse order even if both succeed.
+/// Use thrifty calls for reads, or for writes that carry a version which the replica compares.
+///
+/// Reuse one `Thrifty` for many calls. All calls that use it or its clones share the hedging budget.
 ///
 /// ```no_run
 /// # use gorums_runtime::errors::QuorumCallError;
@@ -57,25 +55,36 @@ use crate::util::{comma_separated, debug_fields, debug_is_text};
 #[derive(Clone)]
 pub struct Thrifty(Arc<Shared>);
 
+#[derive(Clone)]
 struct Shared {
     system: Quorums<NodeId>,
     strategy: Strategy,
     delay: Option<Delay>,
     /// The error codes that cause a node to be replaced, or `None` for all codes.
     codes: Option<Box<[Code]>>,
-    budget: Budget,
-    health: Health,
+    budget: TokenBucket,
+}
+
+/// The time to wait for a node before sending a hedged request.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Delay {
+    Fixed(Duration),
+    /// A percentile of the node's latency, or `fallback` until there are enough samples.
+    Percentile {
+        share: f64,
+        fallback: Duration,
+    },
 }
 
 impl Thrifty {
     /// Picks the quorum of `system` whose nodes have the lowest latency.
     ///
-    /// A node is ranked by the fastest of its last four replies to calls with this policy, so
-    /// neither an outlier nor a slow call of another kind displaces it. Before its first such
-    /// reply, it is ranked by [`Node::latency`](crate::Node::latency).
+    /// A node is ranked by the fastest of its last four replies to the same method, so neither an
+    /// outlier nor a slow call of another method displaces it.
     ///
-    /// An unmeasured node is treated as fast, so that it gets measured. One call in 64 picks a
-    /// random quorum, so that previously slow nodes are measured again.
+    /// Nodes with fewer than two such replies come first, so that they get measured. Those without
+    /// any are ordered by [`Node::latency`](crate::Node::latency). One call in 64 picks a random
+    /// quorum, so that previously slow nodes are measured again.
     pub fn fastest(system: &Quorums<NodeId>) -> Self {
         Self::with(system, Strategy::Fastest)
     }
@@ -115,8 +124,7 @@ impl Thrifty {
             strategy,
             delay: None,
             codes: None,
-            budget: Budget::new(Budget::DEFAULT_TOKENS_PER_CALL, Budget::DEFAULT_MAX_TOKENS),
-            health: Health::default(),
+            budget: TokenBucket::new(DEFAULT_TOKENS_PER_CALL, DEFAULT_MAX_TOKENS),
         }))
     }
 
@@ -125,13 +133,13 @@ impl Thrifty {
     /// Like the other setters, this resets the budget, so configure the policy before its first
     /// call.
     pub fn hedge_after(self, delay: Duration) -> Self {
-        self.set(|shared| shared.delay = Some(Delay::fixed(delay)))
+        self.set(|shared| shared.delay = Some(Delay::Fixed(delay)))
     }
 
     /// Contacts a replacement for any node that exceeds a percentile of its own recent latency.
     ///
     /// `share` is the percentile as a fraction, such as 0.95. It is computed over the node's
-    /// replies in the last 10 to 20 seconds. Until there are 100 samples, the delay is `fallback`.
+    /// replies to the same method in the last 10 to 20 seconds. Until there are 100 samples, the delay is `fallback`.
     ///
     /// Choose `share` well below the fraction of replies that are fast. If 1 % of replies are slow,
     /// 0.99 yields the latency of a slow reply. The delay is never less than the timer resolution
@@ -145,7 +153,7 @@ impl Thrifty {
             share > 0.0 && share < 1.0,
             "the percentile must be greater than 0 and less than 1, got {share}"
         );
-        self.set(|shared| shared.delay = Some(Delay::percentile(share, fallback)))
+        self.set(|shared| shared.delay = Some(Delay::Percentile { share, fallback }))
     }
 
     /// Replaces a failed node only if its error has one of these codes. By default, any error
@@ -162,29 +170,21 @@ impl Thrifty {
     ///
     /// With the defaults, hedging adds at most one request per ten calls when all nodes are slow at
     /// once, instead of one per call. This follows gRPC's retry throttling (gRFC A6). Replacing a
-    /// failed or demoted node does not take a token, nor does contacting the remaining nodes after
-    /// half of the call's timeout.
+    /// failed node does not take a token, nor does replacing a demoted node with a healthy one.
+    ///
+    /// An empty budget does not let one hung node fail a call. After half of its timeout, a call
+    /// contacts the remaining nodes if another node has replied promptly. Otherwise, it may borrow
+    /// the tokens for that, unless the budget is already in debt.
     ///
     /// # Panics
     ///
     /// Panics if `share` is negative or not finite.
     pub fn hedge_budget(self, share: f64, max_tokens: u32) -> Self {
-        assert!(
-            share >= 0.0 && share.is_finite(),
-            "the tokens per call must be finite and not negative, got {share}"
-        );
-        self.set(|shared| shared.budget = Budget::new(share, max_tokens))
+        self.set(|shared| shared.budget = TokenBucket::new(share, max_tokens))
     }
 
     fn set(self, change: impl FnOnce(&mut Shared)) -> Self {
-        let mut shared = Shared {
-            system: self.0.system.clone(),
-            strategy: self.0.strategy.clone(),
-            delay: self.0.delay.as_ref().map(Delay::without_measurements),
-            codes: self.0.codes.clone(),
-            budget: self.0.budget.fresh(),
-            health: Health::default(),
-        };
+        let mut shared = Shared::clone(&self.0);
         change(&mut shared);
         Self(Arc::new(shared))
     }
@@ -200,18 +200,13 @@ impl Thrifty {
         self.0.strategy.pick()
     }
 
-    /// Returns whether hedging is enabled.
-    pub(crate) fn hedges(&self) -> bool {
-        self.0.delay.is_some()
+    /// Returns the hedging delay, or `None` if hedging is disabled.
+    pub(crate) fn delay(&self) -> Option<Delay> {
+        self.0.delay
     }
 
-    /// Returns the hedging delay for `node`, or `None` if hedging is disabled.
-    pub(crate) fn delay(&self, node: NodeId) -> Option<Duration> {
-        Some(self.0.delay.as_ref()?.of(node))
-    }
-
-    pub(crate) fn health(&self) -> &Health {
-        &self.0.health
+    pub(crate) fn budget(&self) -> &TokenBucket {
+        &self.0.budget
     }
 
     /// Returns the position of `node` in the user's order, if the strategy has one.
@@ -221,20 +216,6 @@ impl Thrifty {
         };
         let position = order.iter().position(|id| *id == node);
         Some(position.unwrap_or(order.len()))
-    }
-
-    /// Records a reply from `node` to a request that was sent at `sent_at`.
-    pub(crate) fn record_reply(&self, node: NodeId, sent_at: Instant) {
-        let latency = sent_at.elapsed();
-        self.0.health.record_reply(node, sent_at, latency);
-        if let Some(delay) = &self.0.delay {
-            delay.measure(node, latency);
-        }
-    }
-
-    /// Takes up to `requests` tokens and returns the number taken.
-    pub(crate) fn take_tokens(&self, requests: usize) -> usize {
-        self.0.budget.take(requests)
     }
 
     /// Returns whether a node that failed with `code` should be replaced.

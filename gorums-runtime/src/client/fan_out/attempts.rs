@@ -1,0 +1,177 @@
+//! The resources of a call that sends requests after its start: retries, replacements and hedges.
+
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use bytes::{Buf, BufMut, Bytes};
+use futures::FutureExt;
+use prost::encoding::{DecodeContext, WireType, skip_field};
+use prost::{DecodeError, Message};
+use tokio::time::Instant;
+use tokio_util::sync::WaitForCancellationFutureOwned;
+use tokio_util::task::task_tracker::TaskTrackerToken;
+
+use super::encoded::Encoded;
+use crate::client::node::Node;
+use crate::client::node_state::DrainToken;
+use crate::rpc::{Deadline, DeadlineTimer, Envelope};
+use crate::wire::CallNumber;
+
+/// The call ids, retained requests, shutdown tokens and timer of a call's attempts.
+pub(super) struct Attempts {
+    /// Indexed like the nodes of the call.
+    slots: Box<[Slot]>,
+    retains_requests: bool,
+    timer: Option<(Instant, DeadlineTimer)>,
+}
+
+struct Slot {
+    /// The call id of the latest attempt.
+    number: CallNumber,
+    request: Serialized,
+    hold: Hold,
+    /// The signal that the node has closed. Set during a back-off.
+    closed: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+}
+
+/// A call's claim on the shutdown of one node, which lasts until its last attempt there has ended.
+enum Hold {
+    None,
+    Standby(#[expect(dead_code, reason = "it is held to be dropped")] TaskTrackerToken),
+    Contacted(DrainToken),
+}
+
+impl Attempts {
+    #[cold]
+    pub(super) fn new(
+        nodes: &[Node],
+        number: CallNumber,
+        envelope: &Envelope,
+        retains_requests: bool,
+    ) -> Box<Self> {
+        // A reply stream may never end, so a shutdown does not wait for it.
+        let is_awaited = !envelope.method.streams_replies();
+        let slot = |node: &Node| {
+            let token = node.info().drain.track_standby().filter(|_| is_awaited);
+            Slot {
+                number,
+                request: Serialized::default(),
+                hold: token.map_or(Hold::None, Hold::Standby),
+                closed: None,
+            }
+        };
+        Box::new(Self {
+            slots: nodes.iter().map(slot).collect(),
+            retains_requests,
+            timer: None,
+        })
+    }
+
+    /// Returns the call id of the latest attempt for the node at `index`.
+    pub(super) fn number(&self, index: usize) -> CallNumber {
+        self.slots[index].number
+    }
+
+    /// Keeps one copy of `request` for the retries of the nodes at `indices`.
+    #[cold]
+    pub(super) fn retain(
+        &mut self,
+        request: &impl Message,
+        indices: impl IntoIterator<Item = usize>,
+    ) {
+        if self.retains_requests {
+            let request = Serialized(request.encode_to_vec().into());
+            for index in indices {
+                self.slots[index].request = request.clone();
+            }
+        }
+    }
+
+    /// Returns the shutdown token for an attempt at `node`, unless the call started too late.
+    pub(super) fn drain_token(&mut self, index: usize, node: &Node) -> Option<DrainToken> {
+        let hold = &mut self.slots[index].hold;
+        let token = match hold {
+            Hold::None => return None,
+            Hold::Standby(_) => node.info().drain.track_call(),
+            Hold::Contacted(token) => DrainToken::clone(token),
+        };
+        *hold = Hold::Contacted(DrainToken::clone(&token));
+        Some(token)
+    }
+
+    /// Frees the resources of a node that gets no further attempt.
+    pub(super) fn release(&mut self, index: usize) {
+        let slot = &mut self.slots[index];
+        slot.request.clear();
+        slot.hold = Hold::None;
+        slot.closed = None;
+    }
+
+    /// Starts to watch `node`, whose back-off must end if it closes.
+    pub(super) fn back_off(&mut self, index: usize, node: &Node) {
+        let closed = node.tasks().closed().clone().cancelled_owned();
+        self.slots[index].closed = Some(Box::pin(closed));
+    }
+
+    /// Polls for a node that has closed during its back-off.
+    pub(super) fn poll_closed(&mut self, cx: &mut Context<'_>) -> Poll<usize> {
+        let closed = self.slots.iter_mut().position(|slot| {
+            let closed = slot.closed.take_if(|it| it.poll_unpin(cx).is_ready());
+            closed.is_some()
+        });
+        closed.map_or(Poll::Pending, Poll::Ready)
+    }
+
+    /// Encodes another attempt for the `node` at `index`.
+    pub(super) fn retry(&mut self, index: usize, node: &Node, envelope: &Envelope) -> Encoded {
+        let slot = &mut self.slots[index];
+        // A node stream must never see the same id twice.
+        let number = node.stream().call_ids().call();
+        // A spawned call is no longer polled by the handler that made it.
+        let is_nested = CallNumber::is_nested(slot.number.get());
+        slot.number = if is_nested { number.nested() } else { number };
+        slot.closed = None;
+        Encoded::new(node, slot.number, &slot.request, envelope)
+    }
+
+    /// Completes at `at`, which replaces the time of the previous poll.
+    pub(super) fn poll_timer(&mut self, at: Option<Instant>, cx: &mut Context<'_>) -> Poll<()> {
+        if self.timer.as_ref().map(|(at, _)| *at) != at {
+            self.timer = at.map(|at| (at, Deadline::at(at).timer()));
+        }
+        let Some((_, timer)) = &mut self.timer else {
+            return Poll::Pending;
+        };
+        ready!(timer.poll_unpin(cx));
+        self.timer = None;
+        Poll::Ready(())
+    }
+}
+
+/// A serialized request, which can be framed again with a new id and timeout.
+#[derive(Clone, Default)]
+struct Serialized(Bytes);
+
+impl Message for Serialized {
+    fn encode_raw(&self, buffer: &mut impl BufMut) {
+        buffer.put_slice(&self.0);
+    }
+
+    fn encoded_len(&self) -> usize {
+        self.0.len()
+    }
+
+    fn merge_field(
+        &mut self,
+        tag: u32,
+        wire_type: WireType,
+        buffer: &mut impl Buf,
+        context: DecodeContext,
+    ) -> Result<(), DecodeError> {
+        skip_field(wire_type, tag, buffer, context)
+    }
+
+    fn clear(&mut self) {
+        self.0 = Bytes::new();
+    }
+}

@@ -1,0 +1,365 @@
+//! Selects the nodes that a thrifty call contacts.
+
+use std::time::Duration;
+
+use gorums_quorum::{NodeSet, QuorumSystem};
+use tokio::time::Instant;
+use tonic::Code;
+
+use super::state::NodeState;
+use crate::client::node::Node;
+use crate::client::node_state::{Attempt, Standing};
+use crate::client::thrifty::{Delay, Pick, Thrifty};
+use crate::rpc::{Deadline, MethodDescriptor, NodeId};
+
+/// A node is tried ahead of measured nodes until it has this many samples, so that a slow first
+/// reply does not displace it.
+const MIN_SAMPLES: usize = 2;
+
+/// The shortest wait for tokens, which avoids a busy loop.
+const MIN_RECHECK_DELAY: Duration = Duration::from_millis(1);
+
+/// The cost of including a node in the quorum. A quorum costs as much as its most expensive node.
+mod cost {
+    pub(super) const REPLIED: u64 = 0;
+    pub(super) const AWAITED: u64 = 1;
+    /// The node's rank is added to this cost and the next.
+    pub(super) const NOT_CONTACTED: u64 = 2;
+    pub(super) const DEMOTED: u64 = 1 << 62;
+    pub(super) const ABANDONED: u64 = u64::MAX;
+    /// About 18 minutes, as a latency in nanoseconds.
+    pub(super) const MAX_RANK: u64 = 1 << 40;
+}
+
+/// The choice of nodes for one thrifty call, derived from their states and their health.
+#[derive(Debug)]
+pub(super) struct Selection {
+    thrifty: Thrifty,
+    method: &'static MethodDescriptor,
+    deadline: Deadline,
+    /// `None` unless the call is hedged and has a deadline.
+    last_chance: Option<LastChance>,
+    /// The demoted nodes that were contacted in addition to the first quorum.
+    probes: Vec<usize>,
+    needs_replacement: bool,
+    /// Whether a node's state has changed since the last choice.
+    is_stale: bool,
+    /// The time of the next choice, if no state changes before.
+    wake_at: Option<Instant>,
+}
+
+/// A hedge after half of the timeout, which keeps an empty budget from failing the call.
+#[derive(Debug)]
+struct LastChance {
+    at: Instant,
+    /// A reply within this time shows that not all nodes are slow.
+    max_prompt_latency: Duration,
+    has_prompt_reply: bool,
+    borrowed_tokens: usize,
+}
+
+/// A snapshot of a call's nodes.
+struct View<'a> {
+    states: &'a [NodeState],
+    nodes: &'a [Node],
+    standings: Vec<Standing>,
+}
+
+impl Selection {
+    pub(super) fn new(
+        thrifty: Thrifty,
+        method: &'static MethodDescriptor,
+        deadline: Deadline,
+        now: Instant,
+    ) -> Self {
+        let end = deadline.instant().filter(|_| thrifty.delay().is_some());
+        let last_chance = end.map(|end| LastChance {
+            at: now + (end - now) / 2,
+            max_prompt_latency: (end - now) / 4,
+            has_prompt_reply: false,
+            borrowed_tokens: 0,
+        });
+        Self {
+            thrifty,
+            method,
+            deadline,
+            last_chance,
+            probes: Vec::new(),
+            needs_replacement: false,
+            is_stale: true,
+            wake_at: None,
+        }
+    }
+
+    /// Records that a node's state has changed.
+    pub(super) fn invalidate(&mut self) {
+        self.is_stale = true;
+    }
+
+    /// Asks for a replacement after a failure with `code`, or for a node without a reply. Returns
+    /// whether the policy allows that.
+    pub(super) fn replace(&mut self, code: Option<Code>) -> bool {
+        let is_replaced = code.is_none_or(|code| self.thrifty.replaces_after(code));
+        self.needs_replacement |= is_replaced;
+        is_replaced
+    }
+
+    pub(super) fn record_reply(&mut self, latency: Duration) {
+        if let Some(last_chance) = &mut self.last_chance {
+            last_chance.has_prompt_reply |= latency <= last_chance.max_prompt_latency;
+        }
+    }
+
+    /// Records that a later request was answered before the one sent to `node` at `sent_at`.
+    pub(super) fn record_overtaken(&mut self, node: &Node, sent_at: Instant) {
+        let method = self.method;
+        node.health().record_silence(Attempt { method, sent_at });
+        if let Some(last_chance) = &mut self.last_chance {
+            let tokens = std::mem::take(&mut last_chance.borrowed_tokens);
+            self.thrifty.budget().refund(tokens);
+        }
+    }
+
+    pub(super) fn is_probe(&self, index: usize) -> bool {
+        self.probes.contains(&index)
+    }
+
+    /// Returns the time at which a request that is sent to `node` at `now` becomes late.
+    pub(super) fn late_at(&self, node: &Node, now: Instant) -> Option<Instant> {
+        let delay = match self.thrifty.delay()? {
+            Delay::Fixed(delay) => delay,
+            Delay::Percentile { share, fallback } => {
+                let measured = node.health().percentile(self.method, share);
+                measured.unwrap_or(fallback)
+            }
+        };
+        let after_delay = now.checked_add(delay).into_iter();
+        after_delay.chain(self.last_chance_after(now)).min()
+    }
+
+    pub(super) fn wake_at(&self) -> Option<Instant> {
+        self.wake_at
+    }
+
+    /// Returns the nodes to contact at `now`.
+    pub(super) fn next(
+        &mut self,
+        states: &[NodeState],
+        nodes: &[Node],
+        now: Instant,
+    ) -> Vec<usize> {
+        if !std::mem::take(&mut self.is_stale) && self.wake_at.is_none_or(|at| now < at) {
+            return Vec::new();
+        }
+        if !states.contains(&NodeState::NotContacted) || self.deadline.had_passed(now) {
+            self.wake_at = None;
+            return Vec::new();
+        }
+        self.wake_at = self.last_chance_after(now);
+        let is_awaiting = states.iter().any(|state| is_awaited(*state));
+        let is_hedging = states.contains(&NodeState::Late) || self.is_last_chance(now);
+        let needs_replacement = std::mem::take(&mut self.needs_replacement);
+        if is_awaiting && !is_hedging && !needs_replacement {
+            return Vec::new();
+        }
+        let standings = nodes.iter().map(|node| node.health().standing(self.method));
+        let view = View {
+            states,
+            nodes,
+            standings: standings.collect(),
+        };
+        let mut contacts = Vec::new();
+        if view.uncontacted().len() == nodes.len() {
+            contacts = self.first_quorum(&view, now);
+        } else if needs_replacement {
+            contacts = view.uncontacted_in(self.cheapest_quorum(&view, |_| false));
+        }
+        if !contacts.is_empty() {
+            contacts
+        } else if !is_awaiting && !states.contains(&NodeState::Late) {
+            // The quorum did not decide the call.
+            view.uncontacted()
+        } else if is_hedging {
+            self.hedges(&view, is_awaiting, now)
+        } else {
+            contacts
+        }
+    }
+
+    /// Returns the strategy's quorum. Demoted nodes in it are replaced, and probed when that is due.
+    fn first_quorum(&mut self, view: &View<'_>, now: Instant) -> Vec<usize> {
+        let pick = self.thrifty.pick();
+        let rank = |index: usize| match pick {
+            Pick::Best => self.rank(view, index),
+            Pick::Any => fastrand::u64(..cost::MAX_RANK),
+            Pick::These(ids) => u64::from(!ids.contains(&view.nodes[index].id())),
+        };
+        let ranks: Vec<u64> = (0..view.nodes.len()).map(rank).collect();
+        let preferred = match pick {
+            Pick::These(_) => (0..ranks.len()).filter(|&it| ranks[it] == 0).collect(),
+            _ => self.pick(view, |index| Some(ranks[index])),
+        };
+        if !preferred.iter().any(|&index| view.is_demoted(index)) {
+            return preferred;
+        }
+        let quorum = self.pick(view, |index| Some(view.contact_cost(index, ranks[index])));
+        if !quorum.is_empty() && !quorum.iter().any(|&index| view.is_demoted(index)) {
+            let is_due = |&index: &usize| {
+                view.is_demoted(index) && view.nodes[index].health().take_probe(self.method, now)
+            };
+            self.probes = preferred.into_iter().filter(is_due).collect();
+        }
+        [&self.probes[..], &quorum].concat()
+    }
+
+    /// Returns the nodes to contact in place of late nodes.
+    fn hedges(&mut self, view: &View<'_>, is_awaiting: bool, now: Instant) -> Vec<usize> {
+        // Moving from a demoted node to a healthy one takes no token.
+        let is_hung = |index| view.states[index] == NodeState::Late && view.is_demoted(index);
+        if (0..view.nodes.len()).any(is_hung) {
+            let mut free = view.uncontacted_in(self.cheapest_quorum(view, is_hung));
+            free.retain(|&index| !view.is_demoted(index));
+            if !free.is_empty() {
+                return free;
+            }
+        }
+        let quorum = self.cheapest_quorum(view, |_| true);
+        let has_replied = |&index: &usize| view.states[index] == NodeState::Answered;
+        if !is_awaiting && quorum.iter().all(has_replied) {
+            // A quorum has replied without deciding the call, and only late nodes are left.
+            return view.uncontacted();
+        }
+        let last_resorts = self.last_resorts(view, now);
+        if !last_resorts.is_empty() {
+            return last_resorts;
+        }
+        let mut hedges = view.uncontacted_in(quorum);
+        let affordable = self.thrifty.budget().take(hedges.len());
+        if affordable < hedges.len() || self.is_last_chance(now) {
+            self.recheck(view, now);
+        }
+        hedges.truncate(affordable);
+        hedges
+    }
+
+    /// Returns the remaining nodes after half of the timeout, unless all nodes seem to be slow.
+    ///
+    /// A prompt reply disproves that. Without one, the call borrows the tokens, so that only one
+    /// call at a time finds out.
+    fn last_resorts(&mut self, view: &View<'_>, now: Instant) -> Vec<usize> {
+        let Some(last_chance) = self.last_chance.as_mut().filter(|it| it.at <= now) else {
+            return Vec::new();
+        };
+        let mut rest = view.uncontacted();
+        if last_chance.has_prompt_reply {
+            rest.retain(|&index| {
+                !view.is_demoted(index) || view.nodes[index].health().take_probe(self.method, now)
+            });
+            return rest;
+        }
+        rest.retain(|&index| !view.is_demoted(index));
+        if !self.thrifty.budget().borrow(rest.len()) {
+            rest.clear();
+        }
+        last_chance.borrowed_tokens += rest.len();
+        rest
+    }
+
+    /// Schedules another choice, by which time other calls may have added tokens or demoted a node.
+    fn recheck(&mut self, view: &View<'_>, now: Instant) {
+        let late = view.nodes.iter().zip(view.states);
+        let late = late.filter(|(_, state)| **state == NodeState::Late);
+        let before_deadline = self.deadline.instant().map(|end| now + (end - now) / 4);
+        let at = late
+            .filter_map(|(node, _)| self.late_at(node, now))
+            .chain(before_deadline)
+            .chain(self.wake_at)
+            .min();
+        self.wake_at = at.map(|at| at.max(now + MIN_RECHECK_DELAY));
+    }
+
+    /// Returns the cheapest quorum that can still form. It avoids the late nodes that `abandons`
+    /// selects, and relies on the others.
+    fn cheapest_quorum(&self, view: &View<'_>, abandons: impl Fn(usize) -> bool) -> Vec<usize> {
+        self.pick(view, |index| match view.states[index] {
+            NodeState::Answered | NodeState::Streaming => Some(cost::REPLIED),
+            NodeState::NotContacted => Some(view.contact_cost(index, self.rank(view, index))),
+            NodeState::Late if !abandons(index) => Some(cost::AWAITED),
+            NodeState::InFlight | NodeState::BackingOff { is_replaced: false } => {
+                Some(cost::AWAITED)
+            }
+            NodeState::Late | NodeState::Probing | NodeState::BackingOff { is_replaced: true } => {
+                Some(cost::ABANDONED)
+            }
+            NodeState::Skipped | NodeState::Failed => None,
+        })
+    }
+
+    /// Returns the quorum with the lowest `cost`, or no nodes if there is no quorum.
+    fn pick(&self, view: &View<'_>, cost: impl Fn(usize) -> Option<u64>) -> Vec<usize> {
+        let system = self.thrifty.system();
+        let universe = system.universe();
+        let mut indices = vec![None; universe.len()];
+        for (index, node) in view.nodes.iter().enumerate() {
+            if let Some(position) = universe.position(&node.id()) {
+                indices[position] = Some(index);
+            }
+        }
+        let cost = |id: &NodeId| cost(indices[universe.position(id)?]?);
+        let picked: NodeSet = system.pick(cost).unwrap_or_default();
+        let picked = picked.iter().filter_map(|position| indices[position]);
+        picked.collect()
+    }
+
+    /// Returns the node's position in the user's order, or else a rank by its latency.
+    fn rank(&self, view: &View<'_>, index: usize) -> u64 {
+        if let Some(position) = self.thrifty.position(view.nodes[index].id()) {
+            return position as u64;
+        }
+        let Standing {
+            samples, latency, ..
+        } = view.standings[index];
+        let latency = latency.as_nanos().min((cost::MAX_RANK - 1).into()) as u64;
+        samples.min(MIN_SAMPLES) as u64 * cost::MAX_RANK + latency
+    }
+
+    fn is_last_chance(&self, now: Instant) -> bool {
+        self.last_chance.as_ref().is_some_and(|it| it.at <= now)
+    }
+
+    fn last_chance_after(&self, now: Instant) -> Option<Instant> {
+        Some(self.last_chance.as_ref()?.at).filter(|at| now < *at)
+    }
+}
+
+/// Returns whether the call counts on a reply from a node in `state`.
+fn is_awaited(state: NodeState) -> bool {
+    matches!(
+        state,
+        NodeState::InFlight | NodeState::Streaming | NodeState::BackingOff { is_replaced: false }
+    )
+}
+
+impl View<'_> {
+    fn is_demoted(&self, index: usize) -> bool {
+        self.standings[index].is_demoted
+    }
+
+    /// Returns the cost of contacting a node with this `rank`.
+    fn contact_cost(&self, index: usize, rank: u64) -> u64 {
+        if self.is_demoted(index) {
+            cost::DEMOTED + rank
+        } else {
+            cost::NOT_CONTACTED + rank
+        }
+    }
+
+    fn uncontacted(&self) -> Vec<usize> {
+        self.uncontacted_in((0..self.states.len()).collect())
+    }
+
+    fn uncontacted_in(&self, mut nodes: Vec<usize>) -> Vec<usize> {
+        nodes.retain(|&index| self.states[index] == NodeState::NotContacted);
+        nodes
+    }
+}

@@ -1,0 +1,375 @@
+//! The state machine of a call: one state for each of its nodes.
+//!
+//! ```text
+//!                      ┌──► Probing ──┐
+//! NotContacted ────────┼──► InFlight ─┼──► Streaming ──► Answered
+//!      │               │       ▼      │        │
+//!      ▼               │      Late ───┼────────┴───────► Failed
+//!   Skipped            │              ▼                    ▲
+//!                      └───────── BackingOff ──────────────┘
+//! ```
+//!
+//! A unary reply leads straight to `Answered`.
+
+use smallvec::SmallVec;
+use tokio::time::Instant;
+use tonic::Status;
+
+use super::selection::Selection;
+use crate::client::node::Node;
+use crate::client::options::Retry;
+use crate::rpc::Deadline;
+use crate::rpc::status::may_be_handled;
+
+/// The number of nodes for which a call stores its per-node state without allocating.
+pub(crate) const INLINE_NODES: usize = 9;
+
+/// The state of one node in a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NodeState {
+    NotContacted,
+    /// The per-node function returned no request.
+    Skipped,
+    InFlight,
+    /// In flight for longer than the hedging delay.
+    Late,
+    /// In flight to a demoted node, in addition to a quorum.
+    Probing,
+    /// In flight, with at least one streamed reply.
+    Streaming,
+    /// An attempt has failed, and another is scheduled.
+    BackingOff {
+        /// Whether a thrifty call contacts a replacement in the meantime.
+        is_replaced: bool,
+    },
+    Answered,
+    Failed,
+}
+
+impl NodeState {
+    /// Returns whether the transport holds a request.
+    #[inline]
+    pub(crate) fn is_in_flight(self) -> bool {
+        matches!(
+            self,
+            Self::InFlight | Self::Late | Self::Probing | Self::Streaming
+        )
+    }
+
+    /// Returns whether the node was contacted and may still reply.
+    #[inline]
+    pub(crate) fn is_pending(self) -> bool {
+        self.is_in_flight() || matches!(self, Self::BackingOff { .. })
+    }
+
+    /// Returns whether the node was contacted, and has neither replied nor failed.
+    pub(crate) fn is_unanswered(self) -> bool {
+        self.is_pending() && self != Self::Streaming
+    }
+}
+
+/// The state machine of one call. It does no I/O and sets no timers.
+///
+/// Its owner reports events, performs each [`next_action`](Self::next_action), and asks again at
+/// [`wake_at`](Self::wake_at). Each contacted node ends exactly once, as `Answered` or `Failed`.
+#[derive(Debug)]
+pub(super) struct CallState {
+    nodes: SmallVec<[NodeState; INLINE_NODES]>,
+    /// The number of pending nodes, so that a poll need not count them.
+    pending: usize,
+    started_at: Instant,
+    /// `None` for an ordinary call, which sends all its requests once, at the start.
+    policy: Option<Box<Policy>>,
+}
+
+/// The state of a call that retries or is thrifty.
+#[derive(Debug)]
+struct Policy {
+    deadline: Deadline,
+    retry: Option<Retry>,
+    /// `None` unless the call is thrifty and undecided.
+    selection: Option<Selection>,
+    histories: Box<[History]>,
+}
+
+/// The attempts at one node.
+#[derive(Clone, Debug)]
+struct History {
+    /// The start of the latest attempt.
+    sent_at: Instant,
+    /// The time at which the node leaves `InFlight` for `Late`, or ends its back-off.
+    due_at: Option<Instant>,
+    failures: u32,
+    /// Whether the node may have handled a failed attempt.
+    may_be_handled: bool,
+}
+
+/// The requests that a call must send.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    /// The first attempt for each of these nodes.
+    Contact(Vec<usize>),
+    /// Another attempt for this node.
+    Retry(usize),
+}
+
+impl CallState {
+    /// Creates the state of a call to `nodes` nodes.
+    #[inline]
+    pub(super) fn new(
+        nodes: usize,
+        started_at: Instant,
+        deadline: Deadline,
+        retry: Option<Retry>,
+        selection: Option<Selection>,
+    ) -> Self {
+        let policy = (retry.is_some() || selection.is_some()).then(|| {
+            let history = History {
+                sent_at: started_at,
+                due_at: None,
+                failures: 0,
+                may_be_handled: false,
+            };
+            Box::new(Policy {
+                deadline,
+                retry,
+                selection,
+                histories: vec![history; nodes].into(),
+            })
+        });
+        Self {
+            nodes: SmallVec::from_elem(NodeState::NotContacted, nodes),
+            pending: 0,
+            started_at,
+            policy,
+        }
+    }
+
+    /// Returns the state of each node, in the order of the configuration.
+    #[inline]
+    pub(super) fn nodes(&self) -> &[NodeState] {
+        &self.nodes
+    }
+
+    /// Returns the number of contacted nodes that may still reply.
+    #[inline]
+    pub(super) fn pending(&self) -> usize {
+        self.pending
+    }
+
+    /// Returns the start of the latest attempt at the node at `index`.
+    #[inline]
+    pub(super) fn sent_at(&self, index: usize) -> Instant {
+        match &self.policy {
+            None => self.started_at,
+            Some(policy) => policy.histories[index].sent_at,
+        }
+    }
+
+    /// Starts an attempt. An ordinary call ignores `now`.
+    #[inline]
+    pub(super) fn send(&mut self, index: usize, nodes: &[Node], now: Instant) {
+        let state = match &mut self.policy {
+            None => NodeState::InFlight,
+            Some(policy) => policy.send(index, &nodes[index], now),
+        };
+        self.set(index, state);
+    }
+
+    /// Records that the per-node function has no request for the node.
+    pub(super) fn skip(&mut self, index: usize) {
+        self.set(index, NodeState::Skipped);
+        if let Some(selection) = self.selection() {
+            selection.replace(None);
+        }
+    }
+
+    /// Records an accepted reply. More may follow if it `is_streamed`.
+    #[inline]
+    pub(super) fn reply(&mut self, index: usize, nodes: &[Node], is_streamed: bool) {
+        if let Some(policy) = &mut self.policy
+            && self.nodes[index] != NodeState::Streaming
+        {
+            policy.first_reply(index, &self.nodes, nodes);
+        }
+        let state = if is_streamed {
+            NodeState::Streaming
+        } else {
+            NodeState::Answered
+        };
+        self.set(index, state);
+    }
+
+    /// Records the end of a reply stream. A stream without replies does not count for a quorum.
+    pub(super) fn end_stream(&mut self, index: usize) {
+        if self.nodes[index] == NodeState::Streaming {
+            return self.set(index, NodeState::Answered);
+        }
+        self.set(index, NodeState::Failed);
+        if let Some(selection) = self.selection() {
+            selection.replace(None);
+        }
+    }
+
+    /// Schedules another attempt after a failure with `status`, if the policy allows one. Otherwise
+    /// returns `false`, and the caller must [`fail`](Self::fail) the node.
+    pub(super) fn back_off(
+        &mut self,
+        index: usize,
+        node: &Node,
+        status: &Status,
+        now: Instant,
+    ) -> bool {
+        let Some(policy) = &mut self.policy else {
+            return false;
+        };
+        if !policy.schedule_retry(index, node, status, now) {
+            return false;
+        }
+        let selection = policy.selection.as_mut();
+        let is_replaced = selection.is_some_and(|it| it.replace(Some(status.code())));
+        self.set(index, NodeState::BackingOff { is_replaced });
+        true
+    }
+
+    /// Makes the next attempt of a node that is backing off due at `now`.
+    pub(super) fn skip_back_off(&mut self, index: usize, now: Instant) {
+        if let (Some(policy), NodeState::BackingOff { .. }) = (&mut self.policy, self.nodes[index])
+        {
+            policy.histories[index].due_at = Some(now);
+        }
+    }
+
+    /// Fails a pending node for good. Returns `status`, without its "never sent" mark if an earlier
+    /// attempt may have arrived.
+    pub(super) fn fail(&mut self, index: usize, status: Status) -> Status {
+        self.set(index, NodeState::Failed);
+        let Some(policy) = &mut self.policy else {
+            return status;
+        };
+        if let Some(selection) = &mut policy.selection {
+            selection.replace(Some(status.code()));
+        }
+        if policy.histories[index].may_be_handled && !may_be_handled(&status) {
+            return Status::new(status.code(), status.message());
+        }
+        status
+    }
+
+    /// Records the decision. Pending nodes become stragglers, and no other node is contacted.
+    pub(super) fn decide(&mut self) {
+        if let Some(policy) = &mut self.policy {
+            policy.selection = None;
+        }
+    }
+
+    /// Returns the requests that are due at `now`. The caller must [`send`](Self::send) or
+    /// [`skip`](Self::skip) each of them.
+    pub(super) fn next_action(&mut self, nodes: &[Node], now: Instant) -> Option<Action> {
+        let mut retry = None;
+        for index in 0..self.nodes.len() {
+            if self.due_at(index).is_some_and(|at| at <= now) {
+                match self.nodes[index] {
+                    NodeState::InFlight => self.set(index, NodeState::Late),
+                    _ => retry = retry.or(Some(Action::Retry(index))),
+                }
+            }
+        }
+        let policy = self.policy.as_mut()?;
+        let selection = policy.selection.as_mut();
+        let contacts = selection.map(|selection| selection.next(&self.nodes, nodes, now));
+        let contacts = contacts.filter(|contacts| !contacts.is_empty());
+        contacts.map(Action::Contact).or(retry)
+    }
+
+    /// Returns the time at which an action may become due without an event.
+    pub(super) fn wake_at(&self) -> Option<Instant> {
+        let selection = self.policy.as_ref()?.selection.as_ref();
+        (0..self.nodes.len())
+            .filter_map(|index| self.due_at(index))
+            .chain(selection.and_then(Selection::wake_at))
+            .min()
+    }
+
+    fn due_at(&self, index: usize) -> Option<Instant> {
+        let due_at = self.policy.as_ref()?.histories[index].due_at;
+        let state = self.nodes[index];
+        due_at.filter(|_| matches!(state, NodeState::InFlight | NodeState::BackingOff { .. }))
+    }
+
+    #[inline]
+    fn selection(&mut self) -> Option<&mut Selection> {
+        self.policy.as_mut()?.selection.as_mut()
+    }
+
+    #[inline]
+    fn set(&mut self, index: usize, state: NodeState) {
+        let before = std::mem::replace(&mut self.nodes[index], state);
+        self.pending += usize::from(state.is_pending());
+        self.pending -= usize::from(before.is_pending());
+        if before != state
+            && let Some(selection) = self.selection()
+        {
+            selection.invalidate();
+        }
+    }
+}
+
+impl Policy {
+    /// Starts an attempt, and returns the node's new state.
+    #[cold]
+    fn send(&mut self, index: usize, node: &Node, now: Instant) -> NodeState {
+        let history = &mut self.histories[index];
+        let is_first = history.failures == 0;
+        if is_first
+            && self.retry.is_some()
+            && let Some(budget) = &node.health().retry_budget
+        {
+            budget.refill();
+        }
+        let selection = self.selection.as_ref();
+        history.sent_at = now;
+        history.due_at = selection.and_then(|it| it.late_at(node, now));
+        if is_first && selection.is_some_and(|it| it.is_probe(index)) {
+            NodeState::Probing
+        } else {
+            NodeState::InFlight
+        }
+    }
+
+    /// Reports a node's first reply to the selection, with the late requests that it overtook.
+    #[cold]
+    fn first_reply(&mut self, index: usize, states: &[NodeState], nodes: &[Node]) {
+        let Some(selection) = &mut self.selection else {
+            return;
+        };
+        let sent_at = self.histories[index].sent_at;
+        selection.record_reply(sent_at.elapsed());
+        for ((state, history), node) in states.iter().zip(&self.histories).zip(nodes) {
+            if *state == NodeState::Late && history.sent_at < sent_at {
+                selection.record_overtaken(node, history.sent_at);
+            }
+        }
+    }
+
+    /// Records a failed attempt, and schedules another if possible. Returns whether it did.
+    fn schedule_retry(&mut self, index: usize, node: &Node, status: &Status, now: Instant) -> bool {
+        let Some(retry) = self.retry else {
+            return false;
+        };
+        let history = &mut self.histories[index];
+        history.failures += 1;
+        history.may_be_handled |= may_be_handled(status);
+        let due_at = now + retry.backoff.delay(history.failures);
+        history.due_at = Some(due_at);
+        let budget = node.health().retry_budget.as_ref();
+        history.failures < retry.max_attempts
+            && retry.applies_to(status.code())
+            && !self.deadline.had_passed(due_at)
+            && !node.info().is_closed()
+            && budget.is_none_or(|budget| budget.take(1) == 1)
+    }
+}
+
+#[cfg(test)]
+mod tests;

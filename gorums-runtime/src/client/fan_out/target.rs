@@ -1,0 +1,54 @@
+//! The nodes that a call is addressed to.
+
+use crate::client::configuration::Configuration;
+use crate::client::node::Node;
+use crate::rpc::NodeId;
+use crate::util::Tasks;
+
+/// The destination of a call.
+pub(crate) enum Target {
+    Configuration(Configuration),
+    Node(Node),
+}
+
+impl Target {
+    #[inline]
+    pub(crate) fn nodes(&self) -> &[Node] {
+        match self {
+            Self::Configuration(configuration) => configuration.as_slice(),
+            Self::Node(node) => std::slice::from_ref(node),
+        }
+    }
+
+    /// Returns the task group whose closing ends the call.
+    pub(crate) fn tasks(&self) -> &Tasks {
+        match self {
+            Self::Configuration(configuration) => configuration.tasks(),
+            Self::Node(node) => node.tasks(),
+        }
+    }
+}
+
+/// The nodes that a call contacts next.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Recipients<'a> {
+    /// All nodes, at the start of the call.
+    All,
+    /// The nodes at these indices.
+    At(&'a [usize]),
+}
+
+impl Recipients<'_> {
+    /// Returns the node indices for a call to `size` nodes.
+    #[inline]
+    pub(super) fn indices(self, size: usize) -> impl Iterator<Item = usize> + Clone {
+        let (all, some) = match self {
+            Self::All => (0..size, &[][..]),
+            Self::At(some) => (0..0, some),
+        };
+        all.chain(some.iter().copied())
+    }
+}
+
+/// A function that returns the request for one node, or `None` to skip that node.
+pub(crate) type PerNode<Request> = Box<dyn FnMut(&Request, NodeId) -> Option<Request> + Send>;

@@ -1,0 +1,450 @@
+//! The health record of a node, which the outcome of every request updates.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, SystemTime};
+
+use tokio::time::Instant;
+use tonic::{Code, Status};
+
+use super::percentile::Window;
+use crate::observe::metrics::NodeMeter;
+use crate::observe::telemetry;
+use crate::rpc::MethodDescriptor;
+use crate::rpc::status::may_be_handled;
+use crate::util::{Mutex, TokenBucket};
+
+/// The weight of a new sample in the latency average, as in Gorums for Go after v0.11.0.
+const LATENCY_SAMPLE_WEIGHT: f64 = 0.2;
+
+/// A node is ranked by the fastest of this many replies, so that an outlier does not displace it.
+const RANKED_SAMPLES: usize = 4;
+const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(20);
+const MAX_PROBE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The value of a duration in nanoseconds before its first sample.
+const UNMEASURED: u64 = u64::MAX;
+
+/// One node's latency, failures and demotion, shared by all calls and policies.
+///
+/// A node that cannot be reached, stops replying or sends invalid replies is *demoted* until its
+/// next reply. The methods of thrifty calls also have an entry each, because a node can be slow or
+/// hung in one method only.
+#[derive(Debug)]
+#[repr(align(128))]
+pub(crate) struct Health {
+    /// The moving average, in nanoseconds.
+    latency: AtomicU64,
+    /// In nanoseconds.
+    opening_time: AtomicU64,
+    created_at: Instant,
+    /// The time of the latest sampled reply, in nanoseconds since `created_at`.
+    replied_at: AtomicU64,
+    /// A lock-free copy of the node's own demotion.
+    is_demoted: AtomicBool,
+    /// Whether a reply can change `details`. Lets ordinary calls skip the lock.
+    has_details: AtomicBool,
+    details: Mutex<Details>,
+    last_error: Mutex<Option<LastError>>,
+    /// The number of one-way messages that may have been lost.
+    lost_messages: AtomicU64,
+    /// `None` if retries are unlimited.
+    pub(crate) retry_budget: Option<TokenBucket>,
+    meter: NodeMeter,
+}
+
+#[derive(Debug, Default)]
+struct Details {
+    demotion: Demotion,
+    /// Methods are static, so the program bounds their number.
+    methods: Vec<MethodHealth>,
+}
+
+#[derive(Debug)]
+struct MethodHealth {
+    path: &'static str,
+    demotion: Demotion,
+    replied_at: Option<Instant>,
+    /// The most recent latencies, newest first.
+    latencies: [Option<Duration>; RANKED_SAMPLES],
+    /// Created when a policy first asks for a percentile.
+    window: Option<Window>,
+}
+
+#[derive(Debug, Default)]
+struct Demotion {
+    /// `None` unless the node is demoted.
+    next_probe_at: Option<Instant>,
+    /// The number of demotions and probes since the last accepted reply.
+    strikes: u32,
+}
+
+/// A node's standing for the thrifty calls of one method.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Standing {
+    pub(crate) is_demoted: bool,
+    /// The number of recent replies.
+    pub(crate) samples: usize,
+    /// The latency of the fastest of them, or else the average of all methods.
+    pub(crate) latency: Duration,
+}
+
+/// A request to a node.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Attempt {
+    pub(crate) method: &'static MethodDescriptor,
+    pub(crate) sent_at: Instant,
+}
+
+/// The scrutiny that a reply has passed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scrutiny {
+    /// Its call decoded it, and no interceptor rejected it.
+    Accepted,
+    /// No call was waiting for it, or it is an error.
+    Unchecked,
+}
+
+/// The latest failure of a call at a node.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct LastError {
+    /// The status that a call failed with.
+    pub status: Status,
+    /// When it failed.
+    pub at: SystemTime,
+}
+
+impl Health {
+    /// Creates an empty record. Every sample is also recorded in `meter`.
+    pub(crate) fn new(meter: NodeMeter, retry_budget: Option<TokenBucket>) -> Self {
+        Self {
+            latency: AtomicU64::new(UNMEASURED),
+            opening_time: AtomicU64::new(UNMEASURED),
+            created_at: Instant::now(),
+            replied_at: AtomicU64::new(0),
+            is_demoted: AtomicBool::new(false),
+            has_details: AtomicBool::new(false),
+            details: Mutex::default(),
+            last_error: Mutex::new(None),
+            lost_messages: AtomicU64::new(0),
+            retry_budget,
+            meter,
+        }
+    }
+
+    /// Records a reply, with its latency if that was sampled.
+    #[inline]
+    pub(crate) fn record_reply(
+        &self,
+        attempt: Attempt,
+        latency: Option<Duration>,
+        scrutiny: Scrutiny,
+    ) {
+        let method = attempt.method;
+        // The duration of an upload or a reply stream is not a latency.
+        if let Some(latency) = latency
+            && !method.streams_requests()
+            && !method.streams_replies()
+        {
+            self.add_to_average(latency);
+        }
+        self.record_answer(attempt, latency, scrutiny);
+    }
+
+    /// Records that the node responded, with a reply or with an error of its own.
+    #[inline]
+    fn record_answer(&self, attempt: Attempt, latency: Option<Duration>, scrutiny: Scrutiny) {
+        if let Some(latency) = latency {
+            let at = self.offset(attempt.sent_at + latency);
+            self.replied_at.fetch_max(at, Ordering::Relaxed);
+        }
+        if self.has_details.load(Ordering::Relaxed) {
+            let latency = latency.unwrap_or_else(|| attempt.sent_at.elapsed());
+            self.update(|details| {
+                details.demotion.end(scrutiny);
+                if let Some(method) = details.find(attempt.method) {
+                    method.record_answer(attempt, latency, scrutiny);
+                }
+            });
+        }
+    }
+
+    fn add_to_average(&self, latency: Duration) {
+        self.meter.reply(latency);
+        let sample = nanoseconds(latency);
+        let average = |before| {
+            Some(match before {
+                UNMEASURED => sample,
+                before => {
+                    (before as f64 * (1.0 - LATENCY_SAMPLE_WEIGHT)
+                        + sample as f64 * LATENCY_SAMPLE_WEIGHT) as u64
+                }
+            })
+        };
+        // This cannot fail, because the closure always returns `Some`.
+        let _ = self
+            .latency
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, average);
+    }
+
+    /// Counts a failure, and keeps it as the last error.
+    pub(super) fn record_error(&self, status: &Status) {
+        self.meter.fail(status);
+        *self.last_error.lock() = Some(LastError {
+            status: status.clone(),
+            at: SystemTime::now(),
+        });
+    }
+
+    /// Updates the node's standing after `attempt` has failed with `status`.
+    pub(super) fn record_failure(&self, attempt: Attempt, status: &Status) {
+        match status.code() {
+            Code::DeadlineExceeded => self.record_silence(attempt),
+            Code::Unavailable => self.demote(Some(attempt.method)),
+            // The caller gave up, or its request was too large.
+            Code::Cancelled | Code::OutOfRange => {}
+            _ if !may_be_handled(status) => self.demote(Some(attempt.method)),
+            _ => {
+                let latency = attempt.sent_at.elapsed();
+                self.record_answer(attempt, Some(latency), Scrutiny::Unchecked);
+            }
+        }
+    }
+
+    /// Demotes the node for the unanswered `attempt`, unless it has answered another request since.
+    pub(crate) fn record_silence(&self, attempt: Attempt) {
+        let now = Instant::now();
+        self.update(|details| {
+            if self.replied_at.load(Ordering::Relaxed) <= self.offset(attempt.sent_at) {
+                details.demotion.begin(now);
+            }
+            if let Some(method) = details.find(attempt.method)
+                && method.replied_at <= Some(attempt.sent_at)
+            {
+                method.demotion.begin(now);
+            }
+        });
+    }
+
+    /// Demotes the node until its next reply, and for `method` until its next reply to that method.
+    pub(super) fn demote(&self, method: Option<&MethodDescriptor>) {
+        let now = Instant::now();
+        self.update(|details| {
+            details.demotion.begin(now);
+            if let Some(method) = method.and_then(|method| details.find(method)) {
+                method.demotion.begin(now);
+            }
+        });
+    }
+
+    /// Returns whether the node is demoted for all methods.
+    #[inline]
+    pub(crate) fn is_demoted(&self) -> bool {
+        self.is_demoted.load(Ordering::Relaxed)
+    }
+
+    /// Returns the node's standing for `method`, and keeps track of that method from now on.
+    pub(crate) fn standing(&self, method: &MethodDescriptor) -> Standing {
+        self.update(|details| {
+            let is_demoted = details.demotion.is_active();
+            let method = details.track(method);
+            let latencies = method.latencies.iter().flatten();
+            let fastest = latencies.clone().min().copied();
+            Standing {
+                is_demoted: is_demoted || method.demotion.is_active(),
+                samples: latencies.count(),
+                latency: fastest.or_else(|| self.latency()).unwrap_or_default(),
+            }
+        })
+    }
+
+    /// Returns whether the demoted node is due for a probe of `method`, and if so delays the next one.
+    pub(crate) fn take_probe(&self, method: &MethodDescriptor, now: Instant) -> bool {
+        self.update(|details| {
+            let is_due = details.demotion.is_due(now) && details.track(method).demotion.is_due(now);
+            if is_due {
+                details.demotion.record_probe(now);
+                details.track(method).demotion.record_probe(now);
+            }
+            is_due
+        })
+    }
+
+    /// Returns a percentile of the recent latencies of `method`, or `None` if there are too few.
+    pub(crate) fn percentile(&self, method: &MethodDescriptor, share: f64) -> Option<Duration> {
+        self.update(|details| {
+            let window = details.track(method).window.get_or_insert_with(Window::new);
+            window.percentile(share)
+        })
+    }
+
+    /// Runs `change` under the lock, and refreshes the lock-free copies.
+    fn update<T>(&self, change: impl FnOnce(&mut Details) -> T) -> T {
+        let details = &mut *self.details.lock();
+        let result = change(details);
+        let has_details = details.demotion.strikes > 0 || !details.methods.is_empty();
+        self.has_details.store(has_details, Ordering::Relaxed);
+        self.is_demoted
+            .store(details.demotion.is_active(), Ordering::Relaxed);
+        result
+    }
+
+    fn offset(&self, at: Instant) -> u64 {
+        nanoseconds(at.saturating_duration_since(self.created_at))
+    }
+
+    pub(crate) fn latency(&self) -> Option<Duration> {
+        measured(&self.latency)
+    }
+
+    /// Records the time to open a stream.
+    pub(crate) fn record_opening(&self, time: Duration) {
+        self.opening_time
+            .store(nanoseconds(time), Ordering::Relaxed);
+    }
+
+    pub(crate) fn opening_time(&self) -> Option<Duration> {
+        measured(&self.opening_time)
+    }
+
+    pub(crate) fn last_error(&self) -> Option<LastError> {
+        self.last_error.lock().clone()
+    }
+
+    /// Counts one-way messages that may be lost, although their sender saw no error.
+    pub(crate) fn record_loss(&self, messages: usize) {
+        self.lost_messages
+            .fetch_add(messages as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn lost_messages(&self) -> u64 {
+        self.lost_messages.load(Ordering::Relaxed)
+    }
+
+    /// Returns `true` if metrics or tracing need every reply's latency. Otherwise one sample per
+    /// batch is enough.
+    pub(crate) fn samples_every_reply(&self) -> bool {
+        self.meter.is_on() || telemetry::reply_events_enabled()
+    }
+
+    pub(crate) fn meter(&self) -> &NodeMeter {
+        &self.meter
+    }
+}
+
+impl Details {
+    fn find(&mut self, method: &MethodDescriptor) -> Option<&mut MethodHealth> {
+        self.methods.iter_mut().find(|it| it.path == method.path())
+    }
+
+    /// Returns the entry of `method`, creating it if necessary.
+    fn track(&mut self, method: &MethodDescriptor) -> &mut MethodHealth {
+        let path = method.path();
+        let index = self.methods.iter().position(|it| it.path == path);
+        let index = index.unwrap_or_else(|| {
+            self.methods.push(MethodHealth {
+                path,
+                demotion: Demotion::default(),
+                replied_at: None,
+                latencies: [None; RANKED_SAMPLES],
+                window: None,
+            });
+            self.methods.len() - 1
+        });
+        &mut self.methods[index]
+    }
+}
+
+impl MethodHealth {
+    fn record_answer(&mut self, attempt: Attempt, latency: Duration, scrutiny: Scrutiny) {
+        self.demotion.end(scrutiny);
+        self.replied_at = self.replied_at.max(Some(attempt.sent_at + latency));
+        // An unchecked message of a reply stream may not be its first.
+        if attempt.method.streams_replies() && scrutiny == Scrutiny::Unchecked {
+            return;
+        }
+        self.latencies.rotate_right(1);
+        self.latencies[0] = Some(latency);
+        if let Some(window) = &mut self.window {
+            window.add(latency);
+        }
+    }
+}
+
+impl Demotion {
+    fn is_active(&self) -> bool {
+        self.next_probe_at.is_some()
+    }
+
+    fn is_due(&self, now: Instant) -> bool {
+        self.next_probe_at.is_none_or(|at| at <= now)
+    }
+
+    fn begin(&mut self, now: Instant) {
+        if !self.is_active() {
+            self.strike(now);
+        }
+    }
+
+    fn record_probe(&mut self, now: Instant) {
+        if self.is_active() {
+            self.strike(now);
+        }
+    }
+
+    fn strike(&mut self, now: Instant) {
+        let interval = MIN_PROBE_INTERVAL.saturating_mul(2u32.saturating_pow(self.strikes));
+        self.next_probe_at = Some(now + interval.min(MAX_PROBE_INTERVAL));
+        self.strikes = self.strikes.saturating_add(1);
+    }
+
+    /// Ends the demotion. An unchecked reply keeps the strikes, so that a node with invalid replies
+    /// is tried less and less often.
+    fn end(&mut self, scrutiny: Scrutiny) {
+        self.next_probe_at = None;
+        if scrutiny == Scrutiny::Accepted {
+            self.strikes = 0;
+        }
+    }
+}
+
+fn nanoseconds(time: Duration) -> u64 {
+    let nanoseconds = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+    nanoseconds.min(UNMEASURED - 1)
+}
+
+fn measured(nanoseconds: &AtomicU64) -> Option<Duration> {
+    match nanoseconds.load(Ordering::Relaxed) {
+        UNMEASURED => None,
+        nanoseconds => Some(Duration::from_nanos(nanoseconds)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn latency_is_a_moving_average() {
+        let health = Health::new(NodeMeter::default(), None);
+        assert_eq!(health.latency(), None);
+        health.add_to_average(Duration::from_millis(10));
+        assert_eq!(health.latency(), Some(Duration::from_millis(10)));
+        health.add_to_average(Duration::from_millis(20));
+        assert_eq!(health.latency(), Some(Duration::from_millis(12)));
+        health.add_to_average(Duration::MAX);
+        assert!(health.latency() > Some(Duration::from_secs(1)));
+    }
+
+    #[test]
+    fn success_does_not_clear_the_last_error() {
+        let health = Health::new(NodeMeter::default(), None);
+        health.record_error(&Status::internal("broken"));
+        assert_eq!(health.latency(), None);
+        let last = health.last_error().expect("a failure");
+        assert_eq!(last.status.message(), "broken");
+        health.add_to_average(Duration::from_millis(5));
+        assert_eq!(health.latency(), Some(Duration::from_millis(5)));
+        assert!(health.last_error().is_some());
+    }
+}

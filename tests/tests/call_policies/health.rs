@@ -1,0 +1,147 @@
+//! All calls share one view of a node's health.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use futures::{FutureExt, StreamExt};
+use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
+use gorums_runtime::quorum::Quorums;
+use gorums_runtime::{CallOptions, Thrifty};
+use tests::on_both;
+use tokio::time::{Instant, sleep};
+use tonic::{Code, Status};
+
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND};
+use crate::hedging::read;
+
+#[tokio::test(start_paused = true)]
+async fn calls_avoid_a_powered_off_host_until_it_is_back() {
+    on_both(async |transport| {
+        for options in [CallOptions::new(), CallOptions::new().cancel_rest()] {
+            // The preferred node is the slowest, so calls end before it answers a probe.
+            let cluster = Cluster::start(transport, [10, 2, 2]);
+            let disk = cluster.client().await;
+            let disk = disk.with_options(options.with_timeout(10 * SECOND));
+            let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS);
+            cluster.set_powered_off(0, true);
+            let calls = (0..600).map(async |number| {
+                sleep(number * 100 * MS).await;
+                let start = Instant::now();
+                let call = disk.read(EMPTY).with_thrifty(&thrifty).majority();
+                call.await.is_ok() && start.elapsed() < 10 * MS
+            });
+            let are_prompt = join_all(calls).await;
+            assert!(!are_prompt[110..].contains(&false), "{are_prompt:?}");
+
+            cluster.set_powered_off(0, false);
+            read(&disk, &thrifty, 500).await;
+            cluster.take_request_counts();
+            read(&disk, &thrifty, 10).await;
+            assert_eq!(cluster.take_request_counts(), [10, 10, 0]);
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn failure_of_another_call_demotes_a_node_for_a_new_policy() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]);
+        let disk = cluster.client().await;
+        cluster.replica(0).delay = FOREVER;
+        disk.write(EMPTY).majority().await.expect("a majority");
+        sleep(SECOND).await;
+        read(&disk, &Thrifty::in_order(&Quorums::majority(IDS), IDS), 10).await;
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn replies_to_other_methods_do_not_hide_a_hung_method() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]);
+        let disk = cluster.client().await;
+        let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS);
+        let mut failures = 0;
+        for _ in 0..20 {
+            cluster.replica(0).delay = FOREVER;
+            let call = disk.read(EMPTY).with_thrifty(&thrifty).majority().start();
+            sleep(5 * MS).await;
+            cluster.replica(0).delay = Duration::ZERO;
+            disk.poll(EMPTY).all().await.expect("only reads hang");
+            failures += usize::from(call.await.is_err());
+        }
+        assert_eq!(failures, 1);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_first_reply_displaces_the_nearest_node_for_few_reads() {
+    on_both(async |transport| {
+        for is_write in [true, false] {
+            let cluster = Cluster::start(transport, [2, 4, 10]);
+            let (_manager, disk) = cluster.connect().await;
+            let thrifty = Thrifty::fastest(&Quorums::majority(IDS));
+            cluster.replica(0).delay = 400 * MS;
+            if is_write {
+                disk.write(EMPTY).all().await.expect("slow");
+            } else {
+                read(&disk, &thrifty, 1).await;
+            }
+            cluster.replica(0).delay = Duration::ZERO;
+            cluster.take_request_counts();
+            read(&disk, &thrifty, 30).await;
+            let counts = cluster.take_request_counts();
+            assert!(counts[0] >= 25, "{counts:?}");
+        }
+    })
+    .await;
+}
+
+/// An interceptor that rejects the replies of node 1.
+struct Verifier;
+
+impl ClientInterceptor for Verifier {
+    fn start(&self, _: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
+        Ok(Some(Box::new(Self)))
+    }
+}
+
+impl CallWatch for Verifier {
+    fn node(&mut self, outcome: &mut NodeOutcome<'_>) {
+        if outcome.node_id() == IDS[0] {
+            outcome.reject(Status::data_loss("bad signature"));
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rejected_reply_is_a_failure_of_its_node() {
+    on_both(async |transport| {
+        for round_trips in [[2, 4, 10], [10, 2, 4]] {
+            let cluster = Cluster::start(transport, round_trips);
+            let cluster = cluster.configured(|it| it.intercept(Verifier));
+            let (manager, disk) = cluster.connect().await;
+            let mut errors = manager.node_errors();
+            let node = disk.node(IDS[0]).expect("a node");
+            node.get(EMPTY).await.expect_err("rejected");
+            disk.read(EMPTY).all().await.expect_err("rejected");
+            for _ in 0..2 {
+                let error = errors.next().now_or_never().flatten().expect("a report");
+                assert_eq!((error.node_id(), error.code()), (IDS[0], Code::DataLoss));
+            }
+            let node = disk.configuration().node(IDS[0]).expect("a node");
+            assert!(node.last_error().is_some() && node.latency().is_none());
+
+            let majority = Quorums::majority(IDS);
+            for thrifty in [Thrifty::fastest(&majority), Thrifty::uniform(&majority)] {
+                cluster.take_request_counts();
+                read(&disk, &thrifty, 200).await;
+                let counts = cluster.take_request_counts();
+                assert!(counts[0] < 20, "{counts:?}");
+            }
+        }
+    })
+    .await;
+}
