@@ -161,6 +161,9 @@ pub use hidden::compat::*;
 #[cfg(feature = "_fuzz")]
 #[doc(hidden)]
 pub use hidden::fuzz;
+#[cfg(feature = "_simulation")]
+#[doc(hidden)]
+pub use hidden::simulation;
 
 /// Futures, handles and results of calls.
 ///

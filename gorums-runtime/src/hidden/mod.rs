@@ -9,3 +9,6 @@ pub(crate) mod compat;
 #[cfg(feature = "_fuzz")]
 #[doc(hidden)]
 pub mod fuzz;
+#[cfg(feature = "_simulation")]
+#[doc(hidden)]
+pub mod simulation;

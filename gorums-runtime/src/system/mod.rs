@@ -35,7 +35,7 @@ use crate::server::accept::Incoming;
 use crate::server::peer::{Clients, Members};
 use crate::server::service::Servable;
 use crate::server::{Server, ServerError, ended};
-use crate::util::{Mutex, debug_fields};
+use crate::util::{Mutex, debug_fields, delayable};
 
 /// One member of a cluster whose members call each other. It combines a [`Manager`] and a [`Server`] with a shared
 /// member list.
@@ -393,7 +393,7 @@ impl RunningSystem {
         Self {
             manager,
             reverse,
-            task: tokio::spawn(serving),
+            task: tokio::spawn(delayable(serving)),
             stop: stop.drop_guard(),
         }
     }

@@ -1,5 +1,6 @@
 //! Locks, panic handling, formatting and task groups.
 
+pub(crate) mod delay;
 mod duration;
 mod flag;
 mod fmt;
@@ -8,6 +9,7 @@ mod poll_on_wake;
 mod sync;
 mod task;
 
+pub(crate) use delay::delayable;
 pub(crate) use duration::{MAX_TIMER, timer_or};
 pub(crate) use flag::Flag;
 #[cfg(test)]

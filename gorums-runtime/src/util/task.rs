@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 
+use super::delay::delayable;
 use super::poll_on_wake::PollOnWake;
 
 /// The background tasks of a manager or a node: connections and detached calls.
@@ -78,7 +79,7 @@ impl Tasks {
             })
             .await;
         };
-        self.runtime.spawn(until_closed).abort_handle()
+        self.runtime.spawn(delayable(until_closed)).abort_handle()
     }
 
     /// Like [`spawn`](Self::spawn), but polls `task` once before it returns.

@@ -1,6 +1,9 @@
 //! Makes calls, and records what their callers see.
 
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
@@ -13,18 +16,22 @@ use gorums_runtime::{
 use tokio::time::timeout;
 
 use crate::history::{Call, CallEnd};
+use crate::network::Host;
 use crate::payload;
 use crate::plan::{Kind, MAX_ATTEMPTS, Plan};
 use crate::process::Process;
 use crate::proto::sim_gorums::{SimConfiguration, SimQuorumSpec};
 use crate::proto::{Reply, Request};
+use crate::quorum::Quorum;
 use crate::replica::PLANNED_FAILURE;
+use crate::scenario::Feature;
 use crate::world::World;
 
 /// The metadata key whose value is the id of the call.
 pub(crate) const CALL_KEY: &str = "call";
 
 /// The nodes of a call.
+#[derive(Clone)]
 pub(crate) struct Target {
     pub(crate) nodes: Configuration,
     pub(crate) is_reverse: bool,
@@ -81,28 +88,50 @@ pub(crate) fn call(
     plan: Plan,
     parent: Option<usize>,
 ) -> BoxFuture<'static, CallEnd> {
+    let nodes: Arc<[NodeId]> = target.nodes.node_ids().collect();
+    let thrifty = plan
+        .is_thrifty
+        .then(|| thrifty(world, process, &nodes, plan.quorum));
+    // A system shuts its manager down only after its handlers.
+    let may_be_late = parent.is_none() || matches!(process.host, Host::Client(_));
+    let process = process.id;
     let calls = &mut world.history().calls;
     let caller = Caller {
         world: Arc::clone(world),
         id: calls.len(),
+        nodes: Arc::clone(&nodes),
+        thrifty,
         plan,
     };
     calls.push(Call {
-        process: process.id,
-        nodes: target.nodes.node_ids().collect(),
+        process,
+        nodes: nodes.to_vec(),
         is_reverse: target.is_reverse,
         parent,
         plan,
+        is_late: false,
         started: world.now(),
         end: None,
         replies: Vec::new(),
         errors: Vec::new(),
     });
     async move {
-        let call = caller.run(target.nodes);
-        let end = match plan.drop_after {
-            Some(delay) => timeout(delay, call).await.unwrap_or(CallEnd::Dropped),
-            None => call.await,
+        let mut call = pin!(async {
+            let call = caller.run(target.nodes);
+            match plan.drop_after {
+                Some(delay) => timeout(delay, call).await.unwrap_or(CallEnd::Dropped),
+                None => call.await,
+            }
+        });
+        let first_poll = futures::poll!(&mut call);
+        {
+            let mut history = caller.world.history();
+            history.calls[caller.id].is_late =
+                may_be_late && history.processes[process].exit.is_some();
+        }
+        let end = match first_poll {
+            Poll::Ready(end) => end,
+            Poll::Pending => call.await,
         };
         caller.world.history().calls[caller.id].end = Some((caller.world.now(), end));
         end
@@ -110,11 +139,47 @@ pub(crate) fn call(
     .boxed()
 }
 
+/// Draws a thrifty policy, or reuses the one that `process` has for such calls.
+fn thrifty(world: &World, process: &Process, nodes: &[NodeId], quorum: Quorum) -> Thrifty {
+    let mut rng = world.rng();
+    // A policy may pick fewer or more nodes than its call needs.
+    let quorum = if rng.u32(..4) == 0 {
+        Quorum::AtLeast(nodes.len() / 2 + 1)
+    } else {
+        quorum
+    };
+    let mut draw = || {
+        let system = quorum.over(nodes).unwrap();
+        let thrifty = match rng.u32(..3) {
+            0 => Thrifty::uniform(&system),
+            1 => Thrifty::fastest(&system),
+            _ => Thrifty::in_order(&system, nodes.iter().rev().copied()),
+        };
+        match rng.u32(..4) {
+            0 => thrifty,
+            1 => thrifty
+                .hedge_after(world.duration(100))
+                .hedge_budget(0.25, 2),
+            _ => thrifty.hedge_after(world.duration(100)),
+        }
+    };
+    if !world.has(Feature::SharedThrifty) {
+        return draw();
+    }
+    let mut shared = process.thrifty.lock().unwrap();
+    shared
+        .entry((nodes.to_vec(), quorum))
+        .or_insert_with(draw)
+        .clone()
+}
+
 /// The caller's side of one call, including its quorum functions.
 #[derive(Clone)]
 struct Caller {
     world: Arc<World>,
     id: usize,
+    nodes: Arc<[NodeId]>,
+    thrifty: Option<Thrifty>,
     plan: Plan,
 }
 
@@ -134,20 +199,24 @@ impl Caller {
                 ..request.clone()
             })
         };
-        let options = self.options(&nodes);
+        let system = || plan.quorum.over(&self.nodes).unwrap();
         let all = SimConfiguration::new(nodes)
             .with_spec(self.clone())
-            .with_options(options);
+            .with_options(self.options());
         let one = all.node(first).unwrap();
         match plan.kind {
             Kind::Unary => self.node_result(first, one.unary(request(0)).await),
             Kind::Concurrent => self.node_result(first, one.concurrent(request(0)).start().await),
+            Kind::Idempotent if self.id.is_multiple_of(2) => {
+                self.node_result(first, one.idempotent(request(0)).await)
+            }
+            Kind::Idempotent => self.node_result(first, one.idempotent(request(0)).start().await),
             Kind::Upload => {
                 let requests: Vec<_> = (0..plan.requests).map(request).collect();
                 self.node_result(first, one.upload(stream::iter(requests)).await)
             }
             Kind::Aggregate if plan.reads_rest => {
-                let call = all.aggregate(request(0)).threshold(plan.quorum);
+                let call = all.aggregate(request(0)).quorum_of(&system());
                 let (replies, mut rest) = match call.with_rest().await {
                     Ok(decided) => decided,
                     Err(error) => return self.aggregated(Err(error)),
@@ -158,13 +227,19 @@ impl Caller {
                 self.aggregated(Ok(replies))
             }
             Kind::Aggregate => {
-                self.aggregated(all.aggregate(request(0)).threshold(plan.quorum).await)
+                let call = all.aggregate(request(0));
+                self.aggregated(match plan.quorum {
+                    Quorum::AtLeast(count) => call.threshold(count).await,
+                    _ => call.quorum_of(&system()).await,
+                })
             }
-            Kind::AggregateAsync => self.aggregated(
-                all.aggregate_async(request(0), per_node)
-                    .threshold(plan.quorum)
-                    .await,
-            ),
+            Kind::AggregateAsync => {
+                let call = all.aggregate_async(request(0), per_node);
+                self.aggregated(match plan.quorum {
+                    Quorum::AtLeast(count) => call.threshold(count).await,
+                    _ => call.quorum_of(&system()).await,
+                })
+            }
             Kind::ReplyStream => {
                 let mut responses = all.reply_stream(request(0)).responses();
                 while let Some((node, result)) = responses.next().await {
@@ -192,7 +267,7 @@ impl Caller {
         }
     }
 
-    fn options(&self, nodes: &Configuration) -> CallOptions {
+    fn options(&self) -> CallOptions {
         let mut options = CallOptions::new();
         if self.plan.has_metadata {
             let mut metadata = MetadataMap::new();
@@ -205,11 +280,11 @@ impl Caller {
         if let Some(group) = self.plan.group {
             options = options.group(group);
         }
-        if let Some(timeout) = self.plan.timeout {
-            options = options.with_timeout(timeout);
+        if self.plan.timeout != self.world.scenario.default_timeout {
+            options = options.with_timeout(self.plan.timeout.unwrap_or(Duration::MAX));
         }
-        if let Some(delay) = self.plan.hedge_after {
-            options = options.with_thrifty(&Thrifty::uniform(&nodes.majority()).hedge_after(delay));
+        if let Some(thrifty) = &self.thrifty {
+            options = options.with_thrifty(thrifty);
         }
         if self.plan.has_retry_policy {
             let retry = Retry::attempts(MAX_ATTEMPTS).on([Code::Unavailable, PLANNED_FAILURE]);
@@ -291,10 +366,15 @@ impl Caller {
     fn decide(&self, replies: &Replies<Reply>) -> Option<Reply> {
         let (node, reply) = replies.latest()?;
         self.record_reply(node, reply);
-        let last_replies = replies
-            .messages()
-            .filter(|reply| reply.index as usize + 1 == self.plan.replies);
-        (last_replies.count() >= self.plan.quorum).then(Reply::default)
+        let has_finished = |node| {
+            let mut replies = replies.iter();
+            replies
+                .any(|(from, reply)| from == node && reply.index as usize + 1 == self.plan.replies)
+        };
+        self.plan
+            .quorum
+            .is_met(&self.nodes, has_finished)
+            .then(Reply::default)
     }
 }
 

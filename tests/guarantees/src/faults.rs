@@ -1,13 +1,15 @@
 //! Faults. Each one repairs itself, and records the period in which it may fail calls.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::time::sleep;
 
-use crate::history::{Cause, Disruption};
+use crate::connection::Connection;
+use crate::history::{Cause, Disruption, Silence};
 use crate::network::Host;
 use crate::process::Process;
-use crate::scenario::Feature;
+use crate::scenario::{Feature, Mode};
 use crate::world::World;
 
 const FAULTS: &[Feature] = &[
@@ -18,6 +20,9 @@ const FAULTS: &[Feature] = &[
     Feature::MovedAddresses,
     Feature::StaleDns,
     Feature::MembershipChanges,
+    Feature::ConnectionResets,
+    Feature::SilentConnections,
+    Feature::PowerCuts,
 ];
 
 /// Injects one of the scenario's faults, and returns when it is repaired.
@@ -50,6 +55,7 @@ pub(crate) async fn inject(world: Arc<World>) {
             cause,
             host,
             peer,
+            lane: None,
             started,
             ended,
         });
@@ -75,6 +81,24 @@ pub(crate) async fn inject(world: Arc<World>) {
             sleep(world.duration(60_000)).await;
             directions.iter().for_each(|link| link.set_paused(false));
             record(Cause::LinkPause, host, Some(peer));
+        }
+        Feature::ConnectionResets => {
+            let connection = rng.choice(world.network().working_connections());
+            connection.inspect(|connection| connection.reset());
+        }
+        Feature::SilentConnections => {
+            let connection = rng.choice(world.network().working_connections());
+            silence(world, Vec::from_iter(connection)).await;
+        }
+        Feature::PowerCuts => {
+            let mut connections = world.network().working_connections();
+            connections.retain(|it| it.client == host || it.server == host);
+            let crash = async {
+                if restart(world, &[host], false, || {}).await {
+                    record(Cause::Crash, host, None);
+                }
+            };
+            futures::join!(silence(world, connections), crash);
         }
         Feature::MovedAddresses => {
             let relocate = || world.network().assign_address(server);
@@ -106,6 +130,55 @@ pub(crate) async fn inject(world: Arc<World>) {
             }
         }
         _ => unreachable!("{fault:?} is not a fault"),
+    }
+}
+
+/// Silences `connections` for good. If the runtime need not notice that, the operating system gives up on them in the end.
+async fn silence(world: &World, connections: Vec<Arc<Connection>>) {
+    connections.iter().for_each(|it| it.silence());
+    if !world.scenario.notices_silence() || world.scenario.mode == Mode::Real {
+        sleep(world.duration(60_000)).await;
+        connections.iter().for_each(|it| it.reset());
+    }
+}
+
+/// Records the failures of single connections. Each lasts until both ends have closed the connection.
+pub(crate) fn record_connections(world: &World) {
+    // The lanes of other callers share the default connection at times.
+    let has_own_lanes = |host| {
+        matches!(host, Host::Client(_))
+            && !world.has(Feature::ReverseCalls)
+            && !world.scenario.may_misroute()
+    };
+    let connections = world.network().connections.clone();
+    for (index, connection) in connections.iter().enumerate() {
+        let state = connection.state();
+        let (cause, started) = match (state.silenced, state.reset) {
+            (Some(time), _) => (Cause::ConnectionSilence, time),
+            (None, Some(time)) => (Cause::ConnectionReset, time),
+            (None, None) => continue,
+        };
+        let [client_closed, server_closed] = state
+            .closed
+            .map(|time| time.map_or(Duration::MAX, |time| world.time_of(time)));
+        let mut history = world.history();
+        let run = history.runs.iter().find(|it| it.connection == Some(index));
+        let lane = run.map(|run| history.calls[run.call].plan.lane);
+        history.disruptions.push(Disruption {
+            cause,
+            host: connection.client,
+            peer: Some(connection.server),
+            lane: lane.filter(|_| has_own_lanes(connection.client)),
+            started: world.time_of(started),
+            ended: client_closed.max(server_closed),
+        });
+        if let (Some(unanswered), None) = (state.unanswered, state.reset) {
+            history.silences.push(Silence {
+                connection: index,
+                started: world.time_of(unanswered),
+                ended: client_closed,
+            });
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The record of a run. Processes, calls and handler runs are identified by their indexes, and times count from the start.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use gorums_runtime::NodeId;
@@ -16,6 +17,9 @@ pub(crate) struct History {
     pub(crate) runs: Vec<Run>,
     pub(crate) disruptions: Vec<Disruption>,
     pub(crate) reports: Vec<Report>,
+    /// The periods in which a task was held up, in the order of their starts.
+    pub(crate) stalls: Vec<Range<Duration>>,
+    pub(crate) silences: Vec<Silence>,
     /// Violations that were evident on the spot, such as a wrong payload.
     pub(crate) violations: Vec<String>,
 }
@@ -25,7 +29,18 @@ pub(crate) struct History {
 pub(crate) struct Lifetime {
     pub(crate) host: Host,
     pub(crate) started: Duration,
+    pub(crate) limits: StragglerLimits,
     pub(crate) exit: Option<Exit>,
+    /// The nodes on which `Manager::shutdown` reported unfinished requests.
+    pub(crate) unfinished: Vec<NodeId>,
+    /// The errors that `node_errors()` dropped.
+    pub(crate) missed_reports: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct StragglerLimits {
+    pub(crate) max_lag: Option<Duration>,
+    pub(crate) stragglers: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -46,6 +61,8 @@ pub(crate) struct Call {
     /// The handler run that makes the call.
     pub(crate) parent: Option<usize>,
     pub(crate) plan: Plan,
+    /// Whether the call may have started after the shutdown of its manager.
+    pub(crate) is_late: bool,
     pub(crate) started: Duration,
     pub(crate) end: Option<(Duration, CallEnd)>,
     /// Each reply that the caller saw, with the handler run that sent it.
@@ -70,6 +87,8 @@ pub(crate) struct Run {
     /// The node to which the caller sent the request.
     pub(crate) node: NodeId,
     pub(crate) process: usize,
+    /// The index of the connection that carried the request, if the handler can tell.
+    pub(crate) connection: Option<usize>,
     pub(crate) started: Duration,
     pub(crate) end: Option<(Duration, RunEnd)>,
     /// Whether the context was cancelled when the handler ended.
@@ -91,6 +110,8 @@ pub(crate) struct Disruption {
     pub(crate) host: Host,
     /// `None` stands for all hosts.
     pub(crate) peer: Option<Host>,
+    /// The only lane that is affected, if any.
+    pub(crate) lane: Option<Option<&'static str>>,
     pub(crate) started: Duration,
     pub(crate) ended: Duration,
 }
@@ -101,9 +122,19 @@ pub(crate) enum Cause {
     Crash,
     LinkReset,
     LinkPause,
+    ConnectionReset,
+    ConnectionSilence,
     AddressChange,
     StaleDns,
     NodeRemoval,
+}
+
+/// The time for which a client kept a silent connection after it had written to it.
+#[derive(Debug)]
+pub(crate) struct Silence {
+    pub(crate) connection: usize,
+    pub(crate) started: Duration,
+    pub(crate) ended: Duration,
 }
 
 /// An item of a process's `node_errors()`.
@@ -159,6 +190,8 @@ impl History {
             .chain(lines(&self.calls, |call| call.started))
             .chain(lines(&self.runs, |run| run.started))
             .chain(lines(&self.disruptions, |disruption| disruption.started))
+            .chain(lines(&self.stalls, |stall| stall.start))
+            .chain(lines(&self.silences, |silence| silence.started))
             .chain(lines(&self.reports, |report| report.time))
             .collect();
         all.sort_by_key(|(time, _)| *time);

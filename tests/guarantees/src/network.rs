@@ -3,15 +3,17 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
 use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
-use gorums_runtime::testing::{Link, Socket};
-use gorums_runtime::{Connection, NodeId};
+use gorums_runtime::NodeId;
+use gorums_runtime::simulation::Gate;
+use gorums_runtime::testing::Link;
 use tokio::net::TcpStream;
 
+use crate::connection::{Connection, Io, Socket};
 use crate::scenario::{Feature, Mode, Scenario, log_uniform};
 
 /// The longest time that a message takes on a working link, queueing included.
@@ -27,15 +29,7 @@ pub(crate) enum Host {
     Client(u32),
 }
 
-pub(crate) enum Listener {
-    Simulated(UnboundedReceiver<io::Result<Socket>>),
-    Real(UnboundedReceiver<io::Result<TcpStream>>),
-}
-
-enum AcceptQueue {
-    Simulated(UnboundedSender<io::Result<Socket>>),
-    Real(UnboundedSender<io::Result<TcpStream>>),
-}
+pub(crate) type Listener = UnboundedReceiver<io::Result<Socket>>;
 
 #[derive(Default)]
 pub(crate) struct Network {
@@ -45,8 +39,8 @@ pub(crate) struct Network {
     addresses: BTreeMap<Host, SocketAddr>,
     assigned_addresses: u8,
     dns: BTreeMap<String, SocketAddr>,
-    listeners: BTreeMap<SocketAddr, (Host, AcceptQueue)>,
-    last_port: u16,
+    listeners: BTreeMap<SocketAddr, (Host, UnboundedSender<io::Result<Socket>>)>,
+    pub(crate) connections: Vec<Arc<Connection>>,
 }
 
 impl Network {
@@ -112,46 +106,45 @@ impl Network {
         self.dns[name]
     }
 
-    pub(crate) fn listen(&mut self, host: Host, mode: Mode) -> Listener {
-        let (queue, listener) = match mode {
-            Mode::Simulated => {
-                let (sender, receiver) = unbounded();
-                (
-                    AcceptQueue::Simulated(sender),
-                    Listener::Simulated(receiver),
-                )
-            }
-            Mode::Real => {
-                let (sender, receiver) = unbounded();
-                (AcceptQueue::Real(sender), Listener::Real(receiver))
-            }
-        };
+    pub(crate) fn listen(&mut self, host: Host) -> Listener {
+        let (queue, listener) = unbounded();
         self.listeners.insert(self.addresses[&host], (host, queue));
         listener
     }
 
+    /// Opens a connection. Its source port is its index in `connections`.
     pub(crate) fn connect(
         &mut self,
         from: Host,
         to: SocketAddr,
-    ) -> io::Result<Pin<Box<dyn Connection>>> {
+        mode: Mode,
+        server_gate: Gate,
+    ) -> io::Result<Socket> {
         let refused = io::ErrorKind::ConnectionRefused;
-        match self.listeners.get(&to).ok_or(refused)? {
-            (host, AcceptQueue::Simulated(queue)) => {
-                self.last_port = self.last_port.wrapping_add(1);
-                let source = SocketAddr::new(self.addresses[&from].ip(), self.last_port);
+        let listener = self.listeners.get(&to);
+        let (host, queue) = listener.filter(|(_, it)| !it.is_closed()).ok_or(refused)?;
+        let sockets: [Io; 2] = match mode {
+            Mode::Simulated => {
                 let (client, server) = self.link(from, *host).connect();
-                queue
-                    .unbounded_send(Ok(server.with_peer_address(source)))
-                    .or(Err(refused))?;
-                Ok(Box::pin(client))
+                [Box::pin(client), Box::pin(server)]
             }
-            (_, AcceptQueue::Real(queue)) => {
+            Mode::Real => {
                 let (client, server) = loopback_pair()?;
-                queue.unbounded_send(Ok(server)).or(Err(refused))?;
-                Ok(Box::pin(client))
+                [Box::pin(client), Box::pin(server)]
             }
-        }
+        };
+        let port = u16::try_from(self.connections.len()).or(Err(io::ErrorKind::AddrInUse))?;
+        let source = SocketAddr::new(self.addresses[&from].ip(), port);
+        let connection = Connection::new(from, *host);
+        let (client, server) = connection.ends(sockets, source, server_gate);
+        self.connections.push(connection);
+        queue.unbounded_send(Ok(server)).or(Err(refused))?;
+        Ok(client)
+    }
+
+    pub(crate) fn working_connections(&self) -> Vec<Arc<Connection>> {
+        let connections = self.connections.iter();
+        connections.filter(|it| it.is_working()).cloned().collect()
     }
 }
 

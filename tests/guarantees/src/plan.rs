@@ -4,17 +4,28 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
+use crate::checks::{Exception, Guarantee};
 use crate::payload::Budget;
+use crate::quorum::Quorum;
 use crate::scenario::{Feature, Scenario};
 
 pub(crate) const GROUPS: [u64; 2] = [1, 2];
 pub(crate) const MAX_ATTEMPTS: u32 = 3;
+
+pub(crate) fn lanes(scenario: &Scenario) -> &'static [Option<&'static str>] {
+    if scenario.has(Feature::Lanes) {
+        &[None, Some("a"), Some("b")]
+    } else {
+        &[None]
+    }
+}
 
 /// A method of the service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Unary,
     Concurrent,
+    Idempotent,
     Upload,
     Aggregate,
     AggregateAsync,
@@ -32,6 +43,7 @@ impl Kind {
     pub(crate) const ALL: &[Self] = &[
         Self::Unary,
         Self::Concurrent,
+        Self::Idempotent,
         Self::Upload,
         Self::Aggregate,
         Self::AggregateAsync,
@@ -55,7 +67,14 @@ impl Kind {
     pub(crate) fn is_single_node(self) -> bool {
         matches!(
             self,
-            Self::Unary | Self::Concurrent | Self::Upload | Self::Unicast
+            Self::Unary | Self::Concurrent | Self::Idempotent | Self::Upload | Self::Unicast
+        )
+    }
+
+    pub(crate) fn is_idempotent(self) -> bool {
+        matches!(
+            self,
+            Self::Idempotent | Self::Aggregate | Self::AggregateAsync | Self::QuorumFuture
         )
     }
 
@@ -73,15 +92,16 @@ pub(crate) struct Plan {
     pub(crate) kind: Kind,
     pub(crate) group: Option<u64>,
     pub(crate) lane: Option<&'static str>,
-    /// The number of nodes whose replies decide the call.
-    pub(crate) quorum: usize,
+    /// The nodes whose replies decide the call.
+    pub(crate) quorum: Quorum,
     pub(crate) requests: usize,
     pub(crate) request_len: usize,
     pub(crate) replies: usize,
     pub(crate) reply_len: usize,
+    /// The timeout of the call, or else the default of its manager.
     pub(crate) timeout: Option<Duration>,
     pub(crate) drop_after: Option<Duration>,
-    pub(crate) hedge_after: Option<Duration>,
+    pub(crate) is_thrifty: bool,
     pub(crate) cancel_rest: bool,
     pub(crate) reads_rest: bool,
     pub(crate) has_retry_policy: bool,
@@ -103,19 +123,19 @@ pub(crate) enum Handlers {
 
 impl Plan {
     /// Returns a small call that waits for all of its `nodes`.
-    pub(crate) fn probe(scenario: &Scenario, nodes: usize) -> Self {
+    pub(crate) fn probe(scenario: &Scenario, nodes: usize, lane: Option<&'static str>) -> Self {
         Self {
             kind: Kind::Quorum,
             group: scenario.has(Feature::Groups).then_some(GROUPS[0]),
-            lane: None,
-            quorum: nodes,
+            lane,
+            quorum: Quorum::AtLeast(nodes),
             requests: 1,
             request_len: 8,
             replies: 1,
             reply_len: 8,
             timeout: None,
             drop_after: None,
-            hedge_after: None,
+            is_thrifty: false,
             cancel_rest: false,
             reads_rest: false,
             has_retry_policy: false,
@@ -137,12 +157,17 @@ impl Plan {
                 .sometimes(feature, 3, rng)
                 .then(|| scenario.duration(max_millis, rng))
         };
-        let timeout = duration(Feature::Deadlines, 2000);
+        let mut timeout = duration(Feature::Deadlines, 2000).or(scenario.default_timeout);
         let drop_after = duration(Feature::DroppedCalls, 2000);
-        let hedge_after = duration(Feature::Hedging, 100).filter(|_| kind == Kind::Aggregate);
+        // The legacy protocol does not mark the end of a reply stream.
+        let is_legacy = scenario.has(Feature::LegacyProtocol);
+        if Exception::Legacy.waives(Guarantee::Ends, is_legacy && kind.streams_replies()) {
+            timeout.get_or_insert_with(|| scenario.duration(2000, rng));
+        }
         // A cancellation cannot pass a full backlog, so only a deadline is sure to end a handler there.
-        let is_cancelled =
-            timeout.is_some() || (drop_after.is_some() && !scenario.has(Feature::SmallLimits));
+        let may_miss_cancellation = Exception::Legacy.waives(Guarantee::Ends, is_legacy)
+            || Exception::FullBacklog.waives(Guarantee::Ends, scenario.has(Feature::SmallLimits));
+        let is_cancelled = timeout.is_some() || (drop_after.is_some() && !may_miss_cancellation);
         let requests = if kind == Kind::Upload {
             rng.usize(1..6)
         } else {
@@ -156,16 +181,14 @@ impl Plan {
         let mut plan = Self {
             kind,
             group: rng.choice(GROUPS).filter(|_| scenario.has(Feature::Groups)),
-            lane: if scenario.has(Feature::Lanes) {
-                [None, Some("a"), Some("b")][rng.usize(..3)]
-            } else {
-                None
-            },
+            lane: *rng.choice(lanes(scenario)).unwrap(),
             // A call that needs all nodes shows the failure of any.
-            quorum: if rng.bool() {
-                nodes
+            quorum: if nodes > 1 && scenario.sometimes(Feature::QuorumSystems, 2, rng) {
+                [Quorum::Weighted, Quorum::Row, Quorum::Grid][rng.usize(..3)]
+            } else if rng.bool() {
+                Quorum::AtLeast(nodes)
             } else {
-                rng.usize(1..=nodes)
+                Quorum::AtLeast(rng.usize(1..=nodes))
             },
             requests,
             request_len: budget.draw(scenario, nodes * requests, rng),
@@ -173,7 +196,9 @@ impl Plan {
             reply_len: budget.draw(scenario, nodes * replies, rng),
             timeout,
             drop_after,
-            hedge_after,
+            is_thrifty: scenario.sometimes(Feature::Hedging, 2, rng)
+                && kind.is_idempotent()
+                && !kind.is_single_node(),
             cancel_rest: scenario.sometimes(Feature::CancelRest, 2, rng),
             reads_rest: kind == Kind::Aggregate && scenario.sometimes(Feature::Rest, 2, rng),
             has_retry_policy: scenario.sometimes(Feature::Retries, 2, rng),
@@ -189,9 +214,15 @@ impl Plan {
         plan
     }
 
-    /// Returns whether the call may be retried. Only one method is idempotent.
+    /// Returns whether the call may be retried.
     pub(crate) fn may_retry(&self) -> bool {
-        self.has_retry_policy && self.kind == Kind::Aggregate
+        self.has_retry_policy && self.kind.is_idempotent()
+    }
+
+    /// Makes the call cheap, so that thousands of its kind fit in a run.
+    pub(crate) fn shrink(&mut self) {
+        (self.request_len, self.reply_len) = (8, 8);
+        self.handlers = Handlers::Prompt;
     }
 
     /// Makes the handlers wait for cancellation, if the call can be cancelled.

@@ -1,6 +1,6 @@
 //! Configures, starts and stops clients, servers and systems.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -10,20 +10,22 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::errors::NodeErrors;
 use gorums_runtime::server::{Clients, Groups, Router, StreamLimits};
+use gorums_runtime::simulation::delayable;
 use gorums_runtime::tonic::codec::CompressionEncoding::Zstd;
 use gorums_runtime::{
-    Backoff, Configuration, Manager, ManagerBuilder, NodeId, Server, System, Transport,
+    Backoff, Configuration, Manager, ManagerBuilder, NodeId, Server, System, Thrifty, Transport,
 };
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::history::{Exit, Lifetime, Report};
+use crate::history::{Exit, Lifetime, Report, StragglerLimits};
 use crate::interceptors::PassThrough;
-use crate::network::{ALIAS, ALIAS_NAME, Host, Listener};
+use crate::network::{ALIAS, ALIAS_NAME, Host};
 use crate::plan::GROUPS;
 use crate::proto::sim_gorums::SimReplicaServer;
+use crate::quorum::Quorum;
 use crate::replica::Replica;
-use crate::scenario::{Feature, log_uniform};
+use crate::scenario::{Feature, Mode, log_uniform};
 use crate::tls;
 use crate::world::World;
 
@@ -40,6 +42,8 @@ pub(crate) struct Process {
     shutdown: Mutex<Option<BoxFuture<'static, ()>>>,
     /// The connected clients whose errors are recorded.
     monitored: Mutex<BTreeSet<NodeId>>,
+    /// The policies of [`Feature::SharedThrifty`].
+    pub(crate) thrifty: Mutex<BTreeMap<(Vec<NodeId>, Quorum), Thrifty>>,
 }
 
 enum Role {
@@ -50,16 +54,29 @@ enum Role {
 
 impl Process {
     pub(crate) async fn start(world: &Arc<World>, host: Host) {
+        let limits = StragglerLimits {
+            max_lag: (world.has(Feature::MaxLag))
+                .then(|| Duration::from_millis(limit(world, 500) as u64)),
+            stragglers: world.has(Feature::SmallLimits).then(|| limit(world, 64)),
+        };
         let id = {
             let processes = &mut world.history().processes;
             processes.push(Lifetime {
                 host,
                 started: world.now(),
+                limits,
                 exit: None,
+                unfinished: Vec::new(),
+                missed_reports: 0,
             });
             processes.len() - 1
         };
-        let setup = Setup { world, id, host };
+        let setup = Setup {
+            world,
+            id,
+            host,
+            limits,
+        };
         let (role, shutdown) = match host {
             Host::Client(_) => (setup.start_client().await, ready(()).boxed()),
             Host::Server(node) if world.has(Feature::Systems) => setup.start_system(node).await,
@@ -71,6 +88,7 @@ impl Process {
             role,
             shutdown: Mutex::new(Some(shutdown)),
             monitored: Mutex::default(),
+            thrifty: Mutex::default(),
         });
         if let Some(manager) = process.manager() {
             process.record_errors(world, manager.node_errors());
@@ -116,6 +134,7 @@ impl Process {
                     error,
                 });
             }
+            recorder.history().processes[process].missed_reports += errors.missed();
         });
     }
 
@@ -159,6 +178,7 @@ impl Process {
                 && let Err(error) = manager.shutdown(world.scenario.grace()).await
             {
                 exit.one_way_left = error.one_way();
+                world.history().processes[self.id].unfinished = error.node_ids().collect();
             }
         } else {
             world.network().disconnect(self.host);
@@ -176,6 +196,7 @@ struct Setup<'a> {
     world: &'a Arc<World>,
     id: usize,
     host: Host,
+    limits: StragglerLimits,
 }
 
 impl Setup<'_> {
@@ -190,6 +211,12 @@ impl Setup<'_> {
         if self.world.has(Feature::ReverseCalls) {
             builder = builder.serve(self.router());
         }
+        // `connect` fails while a server is down.
+        if self.world.has(Feature::EagerConnect)
+            && let Ok(manager) = builder.clone().connect().await
+        {
+            return Role::Client(Box::new(manager));
+        }
         Role::Client(Box::new(builder.connect_lazy().await.unwrap()))
     }
 
@@ -201,12 +228,9 @@ impl Setup<'_> {
         }
         let stop = CancellationToken::new();
         let stopped = stop.clone().cancelled_owned();
-        let task = AbortOnDropHandle::new(match self.listen() {
-            Listener::Simulated(incoming) => {
-                tokio::spawn(server.serve_connections(incoming, stopped))
-            }
-            Listener::Real(incoming) => tokio::spawn(server.serve_connections(incoming, stopped)),
-        });
+        let incoming = self.world.network().listen(self.host);
+        let serving = delayable(server.serve_connections(incoming, stopped));
+        let task = AbortOnDropHandle::new(tokio::spawn(serving));
         let shutdown = async move {
             stop.cancel();
             task.await.unwrap().unwrap();
@@ -220,21 +244,13 @@ impl Setup<'_> {
         if self.world.has(Feature::Tls) {
             builder = builder.tls(tls::credentials(self.host));
         }
-        let system = match self.listen() {
-            Listener::Simulated(incoming) => builder.accept(incoming).await.unwrap(),
-            Listener::Real(incoming) => builder.accept(incoming).await.unwrap(),
-        };
+        let incoming = self.world.network().listen(self.host);
+        let system = builder.accept(incoming).await.unwrap();
         let running = system.serve(self.server()).unwrap();
         (
             Role::System(system),
             running.stop().map(Result::unwrap).boxed(),
         )
-    }
-
-    fn listen(&self) -> Listener {
-        self.world
-            .network()
-            .listen(self.host, self.world.scenario.mode)
     }
 
     fn nodes(&self) -> Vec<(u32, String)> {
@@ -263,7 +279,8 @@ impl Setup<'_> {
                     if exit.is_some_and(|exit| exit.ended <= world.now()) {
                         return Err(io::ErrorKind::NetworkDown.into());
                     }
-                    world.network().connect(host, address)
+                    let (mode, gate) = (world.scenario.mode, world.delays.gate());
+                    world.network().connect(host, address, mode, gate)
                 }
             });
         if self.world.has(Feature::SmallWindows) {
@@ -274,6 +291,9 @@ impl Setup<'_> {
         }
         if self.world.has(Feature::PlainGrpc) {
             builder = builder.transport(Transport::Grpc);
+        }
+        if self.world.has(Feature::LegacyProtocol) {
+            builder = builder.legacy_protocol();
         }
         if self.world.has(Feature::Pings) {
             builder = builder.keep_alive(Duration::from_secs(10), Duration::from_secs(5));
@@ -289,15 +309,20 @@ impl Setup<'_> {
         if self.world.has(Feature::Interceptors) {
             builder = builder.intercept(PassThrough);
         }
-        if self.world.has(Feature::MaxLag) {
-            builder = builder.max_lag(Duration::from_millis(self.limit(500) as u64));
+        if let Some(timeout) = self.world.scenario.default_timeout {
+            builder = builder.default_timeout(timeout);
+        }
+        if let Some(max_lag) = self.limits.max_lag {
+            builder = builder.max_lag(max_lag);
+        }
+        if let Some(stragglers) = self.limits.stragglers {
+            builder = builder.straggler_limit(stragglers);
         }
         if self.world.has(Feature::SmallLimits) {
             builder = builder
                 .queue_limit(self.limit(64), self.limit(1024) << 10)
                 .reply_limit(self.limit(64), self.limit(1024) << 10)
-                .one_way_limit(self.limit(64))
-                .straggler_limit(self.limit(64));
+                .one_way_limit(self.limit(64));
         }
         builder
     }
@@ -306,7 +331,11 @@ impl Setup<'_> {
         let scenario = &self.world.scenario;
         let mut server = Server::new(self.router()).grace(scenario.grace());
         if scenario.has(Feature::ConnectionAgeing) {
-            let age = Duration::from_millis(self.world.rng().u64(300..2000));
+            // A connection has to outlast its handshakes.
+            let is_near = scenario.mode == Mode::Real || !scenario.has(Feature::DelayedLinks);
+            let is_short = is_near && scenario.has(Feature::ShortAges);
+            let millis = if is_short { 40..200 } else { 300..2000 };
+            let age = Duration::from_millis(self.world.rng().u64(millis));
             server = server.configure(|server| server.max_connection_age(age));
         }
         if scenario.has(Feature::SmallWindows) {
@@ -351,6 +380,10 @@ impl Setup<'_> {
     }
 
     fn limit(&self, max: usize) -> usize {
-        log_uniform(max, &mut self.world.rng()).max(1)
+        limit(self.world, max)
     }
+}
+
+fn limit(world: &World, max: usize) -> usize {
+    log_uniform(max, &mut world.rng()).max(1)
 }

@@ -65,6 +65,7 @@ impl Replica {
                     call: id,
                     node,
                     process: self.process,
+                    connection: ctx.peer_address().map(|source| source.port().into()),
                     started: self.world.now(),
                     end: None,
                     is_cancelled: false,
@@ -232,6 +233,10 @@ impl SimReplica for Replica {
 
     async fn concurrent(&self, ctx: &Context, request: Request) -> Result<Reply, Status> {
         self.reply_once(Kind::Concurrent, ctx, request).await
+    }
+
+    async fn idempotent(&self, ctx: &Context, request: Request) -> Result<Reply, Status> {
+        self.reply_once(Kind::Idempotent, ctx, request).await
     }
 
     async fn aggregate(&self, ctx: &Context, request: Request) -> Result<Reply, Status> {

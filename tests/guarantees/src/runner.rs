@@ -9,6 +9,7 @@ use std::{env, panic, thread};
 use peak_alloc::PeakAlloc;
 use tokio::runtime::{Builder, Runtime};
 
+use crate::delays::Delays;
 use crate::scenario::{Feature, Mode, Scenario};
 use crate::world::World;
 use crate::{checks, payload, tls};
@@ -65,7 +66,7 @@ pub(crate) fn run_seeds(mode: Mode, default_count: u64) {
         }
     };
     thread::scope(|scope| {
-        for _ in 0..thread::available_parallelism().map_or(1, NonZero::get) {
+        for _ in 0..cores() {
             scope.spawn(work);
         }
     });
@@ -81,6 +82,10 @@ pub(crate) fn run_seeds(mode: Mode, default_count: u64) {
         leaked <= MAX_LEAKED_BYTES,
         "{count} seeds leaked {leaked} bytes"
     );
+}
+
+fn cores() -> usize {
+    thread::available_parallelism().map_or(1, NonZero::get)
 }
 
 fn variable(name: &str) -> Option<u64> {
@@ -148,11 +153,14 @@ fn supervise(scenario: Scenario) -> Outcome {
 fn run(scenario: &Scenario) -> Outcome {
     // The runtime draws back-off jitter and thrifty quorums from this generator.
     fastrand::seed(scenario.seed);
-    let world = runtime(scenario).block_on(async {
-        let world = World::start(scenario.clone()).await;
+    let delays = Delays::new(scenario);
+    delays.install();
+    let world = runtime(scenario, &delays).block_on(async {
+        let world = World::start(scenario.clone(), delays.clone()).await;
         world.run_workload().await;
         world.recover().await;
         world.shut_down().await;
+        world.complete_history();
         world
     });
     if Arc::strong_count(&world) > 1 {
@@ -171,7 +179,7 @@ fn run(scenario: &Scenario) -> Outcome {
     }
 }
 
-fn runtime(scenario: &Scenario) -> Runtime {
+fn runtime(scenario: &Scenario, delays: &Delays) -> Runtime {
     let mut builder;
     match scenario.mode {
         Mode::Simulated => {
@@ -180,9 +188,12 @@ fn runtime(scenario: &Scenario) -> Runtime {
         }
         Mode::Real => {
             builder = Builder::new_multi_thread();
+            let delays = delays.clone();
             builder
                 .enable_all()
-                .worker_threads(2)
+                // With more workers than cores, the operating system preempts tasks at any point.
+                .worker_threads(cores() + 4)
+                .on_thread_start(move || delays.install())
                 .thread_name(thread_name(scenario));
         }
     }

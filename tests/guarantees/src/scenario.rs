@@ -5,9 +5,13 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
+use crate::checks::{Exception, Guarantee};
 use crate::plan::Kind;
 
-pub(crate) const MAX_SERVERS: u32 = 4;
+pub(crate) const MAX_SERVERS: u32 = 7;
+
+/// The max number of servers without [`Feature::LargeClusters`].
+const FEW_SERVERS: u32 = 4;
 
 /// Declares [`Feature`], with the percentage of seeds that switch each one on.
 macro_rules! features {
@@ -27,6 +31,7 @@ features! {
     ReverseCalls: 40,
     NestedCalls: 35,
     Groups: 30,
+    /// Thrifty calls, most of which hedge.
     Hedging: 30,
     Interceptors: 30,
     Metadata: 30,
@@ -75,6 +80,27 @@ features! {
     Compression: 20,
     Lanes: 30,
     MaxLag: 15,
+    /// Tasks are delayed at random when they are spawned or woken.
+    TaskDelays: 60,
+    /// With `ConnectionAgeing`, connections last only a few round trips.
+    ShortAges: 40,
+    DefaultTimeout: 20,
+    LegacyProtocol: 12,
+    /// Clients connect before their first call.
+    EagerConnect: 40,
+    /// The thrifty calls of a process share their policies.
+    SharedThrifty: 60,
+    LargeClusters: 15,
+    /// Weights and grids decide calls.
+    QuorumSystems: 35,
+    /// One connection is reset, while the others on its link keep working.
+    ConnectionResets: 20,
+    /// One connection loses all further bytes.
+    SilentConnections: 15,
+    /// A host restarts without closing its connections.
+    PowerCuts: 15,
+    /// Once, more calls start than `node_errors()` can buffer.
+    Floods: 3,
 }
 
 impl Feature {
@@ -103,6 +129,7 @@ pub(crate) struct Scenario {
     pub(crate) slowness_rarity: u32,
     /// One in this many payloads is near a threshold.
     pub(crate) threshold_rarity: u32,
+    pub(crate) default_timeout: Option<Duration>,
     features: Vec<Feature>,
 }
 
@@ -110,7 +137,7 @@ impl Scenario {
     /// Draws the scenario of `seed`, and forces some features on or off.
     pub(crate) fn new(seed: u64, mode: Mode, with: &[Feature], without: &[Feature]) -> Self {
         let mut rng = Rng::with_seed(seed);
-        let (servers, clients) = (rng.u32(1..=MAX_SERVERS), rng.u32(1..=2));
+        let (mut servers, clients) = (rng.u32(1..=FEW_SERVERS), rng.u32(1..=2));
         // Some faults show only in the absence of other traffic, so many seeds use one or two kinds of calls.
         let mut kinds = Kind::ALL.to_vec();
         rng.shuffle(&mut kinds);
@@ -123,9 +150,23 @@ impl Scenario {
                 features.push(feature);
             }
         }
-        if features.contains(&Feature::PlainGrpc) {
-            features.retain(|&feature| feature != Feature::ReverseCalls);
+        for (feature, excluded) in [
+            (Feature::PlainGrpc, Feature::LegacyProtocol),
+            (Feature::PlainGrpc, Feature::ReverseCalls),
+            (Feature::LegacyProtocol, Feature::ReverseCalls),
+        ] {
+            if features.contains(&feature) {
+                features.retain(|&feature| feature != excluded);
+            }
         }
+        let many_servers = rng.u32(FEW_SERVERS + 1..=MAX_SERVERS);
+        if features.contains(&Feature::LargeClusters) {
+            servers = many_servers;
+        }
+        let default_timeout = Duration::from_millis(match mode {
+            Mode::Simulated => 100 << rng.u32(..8),
+            Mode::Real => 20 << rng.u32(..4),
+        });
         Self {
             seed,
             mode,
@@ -134,6 +175,9 @@ impl Scenario {
             kinds,
             slowness_rarity: rng.u32(1..=4),
             threshold_rarity: 1 << rng.u32(..4),
+            default_timeout: features
+                .contains(&Feature::DefaultTimeout)
+                .then_some(default_timeout),
             features,
         }
     }
@@ -150,6 +194,14 @@ impl Scenario {
     /// Returns whether a node may lead to a server with another id.
     pub(crate) fn may_misroute(&self) -> bool {
         self.has(Feature::Aliases) || self.has(Feature::StaleDns)
+    }
+
+    /// Returns whether clients notice a silent connection on their own.
+    pub(crate) fn notices_silence(&self) -> bool {
+        let is_plain = self.has(Feature::PlainGrpc) || self.kinds.contains(&Kind::Upload);
+        let needs_pings = Exception::PlainGrpc.waives(Guarantee::Ends, is_plain)
+            || Exception::Legacy.waives(Guarantee::Ends, self.has(Feature::LegacyProtocol));
+        self.has(Feature::Pings) || !needs_pings
     }
 
     pub(crate) fn grace(&self) -> Duration {

@@ -6,22 +6,26 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use futures::future::join_all;
+use gorums_runtime::errors::NodeErrors;
+use gorums_runtime::simulation::delayable;
 use tokio::runtime::Handle;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, unconstrained};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::caller::{self, Target};
+use crate::delays::Delays;
 use crate::faults;
 use crate::history::{CallEnd, History};
 use crate::network::{Host, MAX_TRANSIT, Network};
 use crate::payload::Budget;
-use crate::plan::Plan;
+use crate::plan::{Plan, lanes};
 use crate::process::Process;
 use crate::scenario::{Feature, Mode, Scenario};
 
 pub(crate) struct World {
     pub(crate) scenario: Scenario,
+    pub(crate) delays: Delays,
     start: Instant,
     /// Cancelled once all servers listen. Earlier connection attempts wait, so that none is refused without a fault.
     pub(crate) booted: CancellationToken,
@@ -36,11 +40,12 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(crate) async fn start(scenario: Scenario) -> Arc<Self> {
+    pub(crate) async fn start(scenario: Scenario, delays: Delays) -> Arc<Self> {
         let mut rng = Rng::with_seed(scenario.seed).fork();
         let network = Network::new(&scenario, &mut rng);
         let hosts = network.hosts.clone();
         let world = Arc::new(Self {
+            delays,
             start: Instant::now(),
             booted: CancellationToken::new(),
             rng: Mutex::new(rng),
@@ -53,9 +58,12 @@ impl World {
             scenario,
         });
         for host in hosts {
+            // The servers come first.
+            if matches!(host, Host::Client(_)) {
+                world.booted.cancel();
+            }
             Process::start(&world, host).await;
         }
-        world.booted.cancel();
         world
     }
 
@@ -65,11 +73,18 @@ impl World {
         let (mut calls, mut faults) = (JoinSet::new(), JoinSet::new());
         let max_gap_millis = 8 << rng.u32(..9);
         let steps_per_fault = rng.u32(2..10);
-        for _ in 0..rng.u32(5..40) {
+        let steps = rng.u32(5..40);
+        let flood_step = rng.u32(..steps);
+        for step in 0..steps {
             if rng.u32(..steps_per_fault) == 0 {
                 faults.spawn(faults::inject(Arc::clone(self)));
             }
-            self.start_calls(&mut calls).await;
+            // A fault or a connection's GOAWAY may also come before the first call.
+            if step == 0 && rng.bool() {
+                sleep(self.duration(2000)).await;
+            }
+            let is_flood = step == flood_step && self.has(Feature::Floods);
+            self.start_calls(&mut calls, is_flood).await;
             let is_idle = self.scenario.sometimes(Feature::IdlePeriods, 4, &mut rng);
             sleep(self.duration(if is_idle { 60_000 } else { max_gap_millis })).await;
         }
@@ -78,7 +93,7 @@ impl World {
     }
 
     /// Starts some calls in one process.
-    async fn start_calls(self: &Arc<Self>, calls: &mut JoinSet<CallEnd>) {
+    async fn start_calls(self: &Arc<Self>, calls: &mut JoinSet<CallEnd>, is_flood: bool) {
         let mut rng = self.rng();
         let mut callers = self.running();
         callers.retain(|process| !self.restarting().contains(&process.host));
@@ -87,12 +102,19 @@ impl World {
             return;
         };
         let is_burst = self.scenario.sometimes(Feature::Bursts, 8, &mut rng);
-        let count = rng.u32(1..=if is_burst { 80 } else { 4 });
-        for (target, plan) in (0..count).filter_map(|_| caller::draw(self, &process)) {
+        let count = if is_flood {
+            rng.usize(NodeErrors::CAPACITY..3 * NodeErrors::CAPACITY)
+        } else {
+            rng.usize(1..=if is_burst { 80 } else { 4 })
+        };
+        for (target, mut plan) in (0..count).filter_map(|_| caller::draw(self, &process)) {
+            if is_flood {
+                plan.shrink();
+            }
             // The first poll sends the call, so calls are sent in the order of their ids.
             let mut call = caller::call(self, &process, target, plan, None);
-            if futures::poll!(&mut call).is_pending() {
-                calls.spawn(call);
+            if futures::poll!(unconstrained(&mut call)).is_pending() {
+                calls.spawn(delayable(call));
             }
         }
     }
@@ -132,9 +154,15 @@ impl World {
             } else {
                 self.scenario.servers
             };
-            let plan = Plan::probe(&self.scenario, peers as usize);
-            succeeded &=
-                caller::call(self, process, target, plan, None).await == CallEnd::Completed;
+            if target.nodes.size() < peers as usize {
+                succeeded = false;
+                continue;
+            }
+            for &lane in lanes(&self.scenario) {
+                let plan = Plan::probe(&self.scenario, peers as usize, lane);
+                let call = caller::call(self, process, target.clone(), plan, None);
+                succeeded &= call.await == CallEnd::Completed;
+            }
         }
         succeeded
     }
@@ -155,6 +183,15 @@ impl World {
             monitors.is_empty() && Handle::current().metrics().num_alive_tasks() == 0
         })
         .await;
+    }
+
+    /// Adds the stalls and the failed connections to the history.
+    pub(crate) fn complete_history(&self) {
+        faults::record_connections(self);
+        let stalls = self.delays.stalls().into_iter();
+        self.history().stalls = stalls
+            .map(|(start, length)| self.time_of(start)..self.time_of(start + length))
+            .collect();
     }
 
     /// Records a violation unless `future` completes.
@@ -192,6 +229,10 @@ impl World {
 
     pub(crate) fn now(&self) -> Duration {
         self.start.elapsed()
+    }
+
+    pub(crate) fn time_of(&self, instant: Instant) -> Duration {
+        instant - self.start
     }
 
     pub(crate) fn rng(&self) -> Rng {

@@ -25,7 +25,7 @@ use crate::net::dial::Reconnector;
 use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::status::{self, ConnectionClosed};
 use crate::rpc::{Deadline, SendNotifier};
-use crate::util::{Mutex, Tasks, debug_fields};
+use crate::util::{Mutex, Tasks, debug_fields, delayable};
 
 /// The number of reset streams that a connection remembers, so that it can ignore their late replies.
 ///
@@ -142,7 +142,7 @@ impl H2Client {
             let connection = client.ready().await?;
             client.send(connection, request, frame, notifier).await
         };
-        sending.spawn_on(send, self.0.tasks.runtime());
+        sending.spawn_on(delayable(send), self.0.tasks.runtime());
         let sent = sending.join_next().await;
         sent.and_then(Result::ok)
             .unwrap_or_else(|| Err(Status::unavailable("the manager's runtime has ended")))

@@ -18,7 +18,7 @@ use super::time_limit::HandlerTimeout;
 use crate::rpc::status::{sendable, shortened};
 use crate::rpc::{AnyMessage, Deadline, MessageSize, MethodDescriptor};
 use crate::server::limits::{QuotaGuard, Reservation};
-use crate::util::{Mutex, catch_panic, debug_fields};
+use crate::util::{Mutex, catch_panic, debug_fields, delayable};
 use crate::wire::{
     ByteBudget, CallNumber, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyTo, RpcStatus,
 };
@@ -178,12 +178,12 @@ impl ReplyStream {
         let handler = shared.count_if_cancelled(&context, handler);
         let handler = guarded(context.method(), handler);
         // A separate task lets the handler run even while the client is not reading.
-        shared.handlers.spawn(async move {
+        shared.handlers.spawn(delayable(async move {
             if let Err(status) = handler.await {
                 // Fails only if the call was cancelled.
                 let _ = sender.send((Err(status), None)).await;
             }
-        });
+        }));
         Self {
             replies,
             context,

@@ -15,7 +15,7 @@ use super::slow_poll::timed_poll;
 use super::time_limit::HandlerTimeout;
 use crate::observe::telemetry;
 use crate::rpc::{AnyMessage, MethodDescriptor};
-use crate::util::{self, Panicked, catch_panic};
+use crate::util::{self, Panicked, catch_panic, delayable};
 
 /// A handler future with an optional timeout, which is spawned if it is dropped unfinished.
 ///
@@ -94,7 +94,7 @@ impl Drop for RunToCompletion {
         self.context.cancel();
         // Without a runtime, the server is gone and the handler cannot continue.
         if let Ok(runtime) = Handle::try_current() {
-            let handler = guarded(self.context.method(), handler);
+            let handler = delayable(guarded(self.context.method(), handler));
             self.tracked.task_tracker().spawn_on(handler, &runtime);
         }
     }

@@ -19,7 +19,7 @@ use crate::observe::metrics::HandlerBurst;
 use crate::rpc::MethodDescriptor;
 use crate::server::handler::{Context, ReplyEncoder, SlowPollDetector, reply, timed_poll};
 use crate::server::limits::{Reservation, StreamLimits};
-use crate::util::{Mutex, Panicked, catch_panic};
+use crate::util::{Mutex, Panicked, catch_panic, delayable};
 use crate::wire::{GrpcFrame, Queue};
 
 /// The queued requests and running handlers of one stream.
@@ -256,10 +256,10 @@ impl Scheduler {
             let (number, queue) = (running.encoder.number, Arc::clone(queue));
             let released = self.released.add(number, running.context.clone());
             self.running += 1;
-            tokio::spawn(async move {
+            tokio::spawn(delayable(async move {
                 let answer = run(slot, running.context.method()).await;
                 released.end(running.answer(&answer, &queue));
-            });
+            }));
         }
     }
 

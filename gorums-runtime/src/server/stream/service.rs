@@ -32,7 +32,7 @@ use crate::server::handler::ServerShared;
 use crate::server::limits::AddressQuotas;
 use crate::server::limits::{ChunkedBody, RejectDelay, Reservation};
 use crate::server::peer::{CallbackNode, Clients, Member, Peer, Process, Registration, address};
-use crate::util::{debug_fields, parse_decimal};
+use crate::util::{debug_fields, delayable, parse_decimal};
 use crate::wire::{
     ACCEPTED, CLIENT, Capacity, Compressor, Decompressor, EXTENSIONS, FOLLOWS, InterleavedBody,
     KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MessageReader, PATH, Queue, QueueBody, ReverseBody,
@@ -180,9 +180,8 @@ impl NodeStreams {
             drain_expired,
             is_reverse,
         };
-        self.shared
-            .handlers
-            .spawn(session.run(requests, Reservation::new(&quota.backlog, 0)));
+        let session = session.run(requests, Reservation::new(&quota.backlog, 0));
+        self.shared.handlers.spawn(delayable(session));
         let outgoing = Outgoing {
             messages: replies,
             queue,
@@ -284,14 +283,14 @@ impl tower::Service<http::Request<Body>> for NodeStreams {
         self.shared.members.add_identity(response.headers_mut());
         self.shared.instance.add_to(response.headers_mut());
         let stop = self.stop.clone();
-        async move {
+        delayable(async move {
             if let Some(send_at) = refused.map(|refused| refused.record())
                 && send_at > Instant::now()
             {
                 let _ = timeout_at(send_at, stop.cancelled()).await;
             }
             Ok(response)
-        }
+        })
         .boxed()
     }
 }

@@ -1,4 +1,5 @@
-//! The legitimate reasons for a failed call or a missing request. Anything else is a violation.
+//! The legitimate reasons for a failed call or a missing request: an injected fault, an outcome that the plan asked for, or an
+//! [`Exception`]. Anything else is a violation.
 
 use std::time::Duration;
 
@@ -6,7 +7,8 @@ use gorums_runtime::NodeId;
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::tonic::Code;
 
-use super::{Checker, TIMER_SLACK};
+use super::Guarantee::{Ends, Graceful, NoSilentLoss, Order};
+use super::{Checker, Exception, TIMER_SLACK};
 use crate::history::{Call, Cause, Exit, Run, RunEnd};
 use crate::network::{ALIAS, Host, MAX_TRANSIT};
 use crate::plan::Kind;
@@ -14,18 +16,28 @@ use crate::process::{MAX_BACKOFF, SMALL_MESSAGE_BYTES};
 use crate::replica::PLANNED_FAILURE;
 use crate::scenario::{Feature, Mode};
 
+/// The lowest target delay of admission control, for calls without a timeout.
+const MIN_TARGET_DELAY: Duration = Duration::from_millis(250);
+
+/// The number of slow calls that admission control must see before it sheds any.
+const MIN_SLOW_CALLS: usize = 3;
+
 impl Checker<'_> {
     pub(super) fn explains_error(&self, id: usize, call: &Call, error: &NodeError) -> bool {
         let node = error.node_id();
         let run = self.run(id, node);
-        let has_small_limits = self.scenario.has(Feature::SmallLimits);
+        let has_ended = |end| self.runs(id, node).iter().any(|run| run.has(end));
+        let is_limited = |applies| {
+            Exception::Limits.waives(Ends, applies && self.scenario.has(Feature::SmallLimits))
+        };
         let is_planned = match error.code() {
-            PLANNED_FAILURE => return run.is_some_and(|run| run.has(RunEnd::Failed)),
-            Code::Internal => return run.is_some_and(|run| run.has(RunEnd::Panicked)),
-            Code::OutOfRange => return has_small_limits && self.exceeds_size_limit(call),
-            Code::ResourceExhausted => has_small_limits || self.is_shed(id, call),
+            PLANNED_FAILURE => return has_ended(RunEnd::Failed),
+            Code::Internal => return has_ended(RunEnd::Panicked),
+            Code::OutOfRange => return is_limited(self.exceeds_size_limit(call)),
+            Code::ResourceExhausted => is_limited(true) || self.is_shed(id, call),
             Code::Unavailable => self.may_miss_handover(call, run.is_some()),
-            Code::DeadlineExceeded | Code::Cancelled => self.explains_early_end(call),
+            Code::DeadlineExceeded => self.has_expired(call, call.ended()) || self.may_lag(call),
+            Code::Cancelled => self.has_expired(call, call.ended()) || self.is_abandoned(call),
             _ => false,
         };
         // A server that shuts down may refuse a request, but has to answer one that it has started in time.
@@ -34,9 +46,7 @@ impl Checker<'_> {
             && run.is_some_and(|run| self.ends_within_grace(run));
         is_planned
             || self.is_duplicate(call, node)
-            || self
-                .exit(call.process)
-                .is_some_and(|exit| exit.started <= call.ended())
+            || self.is_cut_off(call, node, call.ended())
             || self
                 .causes(call, node, call.ended())
                 .any(|cause| !(cause == Cause::GracefulRestart && is_owed_reply))
@@ -44,44 +54,194 @@ impl Checker<'_> {
 
     /// Returns whether `call` may end without hearing from its nodes.
     pub(super) fn explains_early_end(&self, call: &Call) -> bool {
-        call.plan.timeout.is_some_and(|timeout| {
-            call.started + timeout - TIMER_SLACK.min(timeout) <= call.ended()
-        }) || call
-            .parent
-            .is_some_and(|run| self.history.runs[run].is_cancelled)
-            || call.nodes.len() < call.plan.quorum
-            || self
-                .exit(call.process)
-                .is_some_and(|exit| exit.started <= call.ended())
+        let is_cut_off = |&node: &NodeId| self.is_cut_off(call, node, call.ended());
+        self.has_expired(call, call.ended())
+            || self.is_abandoned(call)
+            || call.nodes.iter().any(is_cut_off)
     }
 
-    pub(super) fn explains_missing_request(&self, call: &Call, node: NodeId) -> bool {
+    /// Returns whether `node` may miss the request of a completed call.
+    pub(super) fn explains_missing_request(&self, id: usize, call: &Call, node: NodeId) -> bool {
         let plan = call.plan;
-        let may_be_cancelled = plan.timeout.is_some()
-            || plan.cancel_rest
-            || plan.kind.streams_replies()
-            || call.parent.is_some();
-        may_be_cancelled
-            || plan.hedge_after.is_some()
-            || self.scenario.has(Feature::SmallLimits)
-            || (self.scenario.has(Feature::MaxLag) && !plan.kind.is_one_way())
+        let limits = self.history.processes[call.process].limits;
+        let is_straggler = !plan.kind.is_one_way();
+        let lag_expiry = limits.max_lag.map(|lag| call.started + lag);
+        let has_many_stragglers = || {
+            let rivals = self.history.calls.iter().filter(|other| {
+                (other.process, other.is_reverse) == (call.process, call.is_reverse)
+                    && !other.plan.kind.is_one_way()
+                    && other.nodes.contains(&node)
+            });
+            limits.stragglers.is_some_and(|max| rivals.count() > max)
+        };
+        let is_rejected = || {
+            self.exceeds_size_limit(call)
+                || self.is_reported(call, node, Code::ResourceExhausted, call.started)
+        };
+        let expires = |expiry| self.expires_unhandled(id, call, node, expiry);
+
+        self.causes(call, node, Duration::MAX).next().is_some()
+            || self.is_cut_off(call, node, Duration::MAX)
             || self.is_duplicate(call, node)
-            || self.exit(call.process).is_some_and(|exit| {
-                !self.is_orderly(exit) || exit.started <= call.ended() || call.is_reverse
+            || self.may_miss_handover(call, false)
+            || Exception::Thrifty.waives(Graceful, plan.is_thrifty)
+            || Exception::CancelledStraggler.waives(
+                Graceful,
+                (is_straggler && plan.cancel_rest)
+                    || self.is_abandoned(call)
+                    || expires(self.deadline(call)),
+            )
+            || Exception::StragglerLimits.waives(
+                Graceful,
+                is_straggler && (expires(lag_expiry) || has_many_stragglers()),
+            )
+            || Exception::Limits.waives(
+                Graceful,
+                self.scenario.has(Feature::SmallLimits) && is_rejected(),
+            )
+    }
+
+    /// Returns whether an attempt of `call` may have failed before it reached a handler on `node`.
+    pub(super) fn may_lose_attempt(&self, call: &Call, node: NodeId) -> bool {
+        self.causes(call, node, call.ended()).next().is_some()
+            || self.is_cut_off(call, node, call.ended())
+            || self.is_duplicate(call, node)
+            || self.may_miss_handover(call, false)
+    }
+
+    /// Returns whether the request to `node` may have been waiting at its `expiry`, and the caller was told.
+    fn expires_unhandled(
+        &self,
+        id: usize,
+        call: &Call,
+        node: NodeId,
+        expiry: Option<Duration>,
+    ) -> bool {
+        let Some(expiry) = expiry.map(|expiry| expiry.saturating_sub(TIMER_SLACK)) else {
+            return false;
+        };
+        let is_overtaken = self.is_ordered(call)
+            && self.history.runs.iter().any(|run| {
+                let later = &self.history.calls[run.call];
+                (run.node, later.process, later.plan.lane) == (node, call.process, call.plan.lane)
+                    && run.call > id
+                    && run.started < expiry
+                    && self.is_ordered(later)
+            });
+        // The check for silent losses counts the reports of one-way messages.
+        !is_overtaken
+            && (call.plan.kind.is_one_way()
+                || self.is_reported(call, node, Code::DeadlineExceeded, expiry))
+    }
+
+    /// Returns whether `node_errors()` may have reported `code` for `node`, no earlier than `since`.
+    fn is_reported(&self, call: &Call, node: NodeId, code: Code, since: Duration) -> bool {
+        self.history.processes[call.process].missed_reports > 0
+            || self.history.reports.iter().any(|report| {
+                (report.process, report.error.node_id()) == (call.process, node)
+                    && report.error.code() == code
+                    && report.time >= since
             })
-            || self.causes(call, node, Duration::MAX).next().is_some()
+    }
+
+    /// Returns whether the caller's exit may have ended the request to `node` by the time `until`.
+    fn is_cut_off(&self, call: &Call, node: NodeId, until: Duration) -> bool {
+        let process = &self.history.processes[call.process];
+        let Some(exit) = process.exit.filter(|exit| exit.started <= until) else {
+            return false;
+        };
+        let has_timed_out = !self.is_orderly(exit) && exit.started + self.scenario.grace() <= until;
+        // A system only logs its unfinished requests.
+        let is_reported =
+            matches!(process.host, Host::Server(_)) || process.unfinished.contains(&node);
+        (has_timed_out && is_reported)
+            || Exception::SenderGone.waives(Graceful, !exit.is_graceful)
+            || Exception::ReverseCall.waives(Graceful, call.is_reverse)
+            || Exception::NotAwaited
+                .waives(Graceful, call.is_late || call.plan.kind.streams_replies())
+    }
+
+    /// Returns the earliest time at which `call` may expire.
+    fn deadline(&self, call: &Call) -> Option<Duration> {
+        let inherited = call.parent.and_then(|run| {
+            let parent = &self.history.calls[self.history.runs[run].call];
+            // A one-way message has no caller that waits for its handler.
+            self.deadline(parent)
+                .filter(|_| !parent.plan.kind.is_one_way())
+        });
+        let own = call.plan.timeout.map(|timeout| call.started + timeout);
+        own.into_iter().chain(inherited).min()
+    }
+
+    pub(super) fn has_expired(&self, call: &Call, time: Duration) -> bool {
+        self.deadline(call)
+            .is_some_and(|deadline| deadline.saturating_sub(TIMER_SLACK) <= time)
+    }
+
+    /// Returns whether `max_lag` may have cancelled a request whose outcome the caller reads.
+    fn may_lag(&self, call: &Call) -> bool {
+        let max_lag = self.history.processes[call.process].limits.max_lag;
+        let has_passed = |lag| call.started + lag <= call.ended() + TIMER_SLACK;
+        Exception::StragglerLimits.waives(
+            Graceful,
+            call.plan.reads_rest && max_lag.is_some_and(has_passed),
+        )
+    }
+
+    /// Returns whether the handler that makes `call` was cancelled.
+    fn is_abandoned(&self, call: &Call) -> bool {
+        call.parent
+            .is_some_and(|run| self.history.runs[run].is_cancelled)
+    }
+
+    /// Returns whether the handler of a one-way message may be cancelled. Its sender's orderly exit is no reason.
+    pub(super) fn explains_cancellation(&self, call: &Call, run: &Run) -> bool {
+        let has_timed_out = |exit: Exit| exit.is_graceful && !self.is_orderly(exit);
+        self.has_expired(call, run.ended())
+            || self.causes(call, run.node, run.ended()).next().is_some()
+            || self.is_cut_off(call, run.node, run.ended())
+            || self.exit(call.process).is_some_and(has_timed_out)
+            || self.exit(run.process).is_some_and(has_timed_out)
+            || self.is_duplicate(call, run.node)
+            || self.may_miss_handover(call, true)
+    }
+
+    /// Returns whether guarantee 2 orders `call` among the other calls of its lane.
+    pub(super) fn is_ordered(&self, call: &Call) -> bool {
+        let plan = call.plan;
+        // On several threads, the history does not tell the order of calls from different tasks.
+        let is_order_known = call.parent.is_none() || self.scenario.mode == Mode::Simulated;
+        let is_plain = self.scenario.has(Feature::PlainGrpc) || plan.kind == Kind::Upload;
+        is_order_known
+            && !Exception::PlainGrpc.waives(Order, is_plain)
+            && !Exception::Retry.waives(Order, plan.may_retry())
+            && !Exception::Thrifty.waives(Order, plan.is_thrifty)
+            && !Exception::ConcurrentMethod.waives(Order, plan.kind == Kind::Concurrent)
+    }
+
+    /// Returns whether `node` may handle `call` after the `later` one.
+    pub(super) fn explains_overtaking(&self, call: &Call, later: &Call, node: NodeId) -> bool {
+        let causes = || self.causes(call, node, later.started);
+        let may_reconnect = self.scenario.has(Feature::ConnectionAgeing) || causes().count() > 0;
+        Exception::NodeAddedAgain.waives(Order, causes().any(|it| it == Cause::NodeRemoval))
+            || Exception::Legacy.waives(
+                Order,
+                self.scenario.has(Feature::LegacyProtocol) && may_reconnect,
+            )
     }
 
     /// Returns whether `process` lived to report its lost messages. Only a client's shutdown returns a count.
     pub(super) fn can_report_losses(&self, process: usize) -> bool {
         let is_client = matches!(self.history.processes[process].host, Host::Client(_));
-        self.exit(process)
-            .is_some_and(|exit| self.is_orderly(exit) || (exit.is_graceful && is_client))
+        self.exit(process).is_some_and(|exit| {
+            !Exception::SenderGone.waives(NoSilentLoss, !exit.is_graceful)
+                && (is_client || self.is_orderly(exit))
+        })
     }
 
     /// Returns whether the caller was still connected when the handler of its one-way message panicked.
     pub(super) fn can_report_panic(&self, call: &Call, run: &Run) -> bool {
-        let arrival = run.ended() + MAX_TRANSIT;
+        let arrival = self.after(run.ended(), MAX_TRANSIT);
         self.exit(call.process)
             .is_none_or(|exit| exit.started >= arrival)
             && !self.is_duplicate(call, run.node)
@@ -93,7 +253,21 @@ impl Checker<'_> {
         exit.is_graceful && exit.ended < exit.started + self.scenario.grace()
     }
 
-    /// Returns the disruptions of `node`, and of the link to it, between the start of `call` and `until`.
+    /// Returns the time by which work of the given `length` ends, if every stall meanwhile holds it up.
+    pub(super) fn after(&self, start: Duration, length: Duration) -> Duration {
+        let mut end = start.saturating_add(length);
+        for stall in &self.history.stalls {
+            if stall.start > end {
+                break;
+            }
+            if stall.end > start {
+                end = end.saturating_add(stall.end - stall.start.max(start));
+            }
+        }
+        end
+    }
+
+    /// Returns the disruptions of `node`, and of the connections to it, between the start of `call` and `until`.
     pub(super) fn causes(
         &self,
         call: &Call,
@@ -117,9 +291,7 @@ impl Checker<'_> {
         };
         let disruptions = self.history.disruptions.iter();
         disruptions
-            .filter(move |it| {
-                it.started <= until && call.started <= it.ended.saturating_add(recovery(it.cause))
-            })
+            .filter(move |it| it.lane.is_none_or(|lane| lane == call.plan.lane))
             .filter(move |it| match it.peer {
                 Some(peer) => {
                     (it.host == caller && may_be_node(peer))
@@ -131,6 +303,9 @@ impl Checker<'_> {
                         || (call.is_reverse
                             && matches!(it.cause, Cause::AddressChange | Cause::StaleDns))
                 }
+            })
+            .filter(move |it| {
+                it.started <= until && call.started <= self.after(it.ended, recovery(it.cause))
             })
             .map(|it| it.cause)
     }
@@ -144,24 +319,56 @@ impl Checker<'_> {
             self.scenario.has(Feature::PlainGrpc) && call.plan.kind == Kind::MulticastStream;
         let mut calls = self.history.calls.iter();
         is_oversized(call)
-            || (shares_stream
-                && calls.any(|other| stream(other) == stream(call) && is_oversized(other)))
+            || Exception::MessageStream.waives(
+                Graceful,
+                shares_stream
+                    && calls.any(|other| stream(other) == stream(call) && is_oversized(other)),
+            )
     }
 
-    /// Returns whether backpressure can keep `call` on an aged connection for longer than that stays open.
+    /// Returns whether backpressure or a stall can keep `call` on an aged connection for longer than that stays open.
     fn may_miss_handover(&self, call: &Call, has_started: bool) -> bool {
         let has = |feature| self.scenario.has(feature);
+        let is_held_up = has(Feature::SmallLimits) || !self.history.stalls.is_empty();
+        let server_closes =
+            has(Feature::ConnectionAgeing) && has(Feature::ShortGrace) && is_held_up;
         // After the grace period, a server waits for its own handlers but not for those of its client.
-        let server_closes = (call.is_reverse || !has_started)
-            && has(Feature::SmallLimits)
-            && has(Feature::ShortGrace);
-        has(Feature::ConnectionAgeing) && server_closes
+        Exception::AgedConnection.waives(Graceful, server_closes && !has_started)
+            || Exception::ReverseCall.waives(Graceful, server_closes && call.is_reverse)
     }
 
-    /// Returns whether admission control may have rejected `call`, which it does for all nodes or none.
+    /// Returns whether admission control may have rejected `call`. It does so for all nodes or none, and only while a similar
+    /// call is in flight, after several such calls were slow.
     fn is_shed(&self, id: usize, call: &Call) -> bool {
+        let kind = call.plan.kind;
         let is_rejected = |&node: &NodeId| call.failed_on(node) && self.run(id, node).is_none();
-        self.scenario.has(Feature::AdmissionControl) && call.nodes.iter().all(is_rejected)
+        let may_be_shed = self.scenario.has(Feature::AdmissionControl)
+            && !(kind.is_one_way() || kind.streams_replies() || kind == Kind::Upload)
+            && call.nodes.iter().all(is_rejected);
+        let similar = || {
+            let calls = self.history.calls.iter().enumerate();
+            calls.filter_map(|(index, other)| {
+                let is_similar = index != id
+                    && other.started <= call.ended()
+                    && (other.process, other.plan.kind) == (call.process, kind)
+                    && (other.plan.lane == call.plan.lane || call.is_reverse)
+                    && other.nodes == call.nodes;
+                is_similar.then_some(other)
+            })
+        };
+        let is_slow = |other: &&Call| {
+            let timeout = self
+                .deadline(other)
+                .map(|at| at.saturating_sub(other.started));
+            let target = timeout.map_or(MIN_TARGET_DELAY, |it| MIN_TARGET_DELAY.min(it * 2 / 5));
+            other.started + target <= other.ended().min(call.ended())
+        };
+        Exception::Shedding.waives(
+            Ends,
+            may_be_shed
+                && similar().any(|other| other.ended() >= call.started)
+                && similar().filter(is_slow).count() >= MIN_SLOW_CALLS,
+        )
     }
 
     fn exit(&self, process: usize) -> Option<Exit> {
@@ -171,12 +378,13 @@ impl Checker<'_> {
     fn ends_within_grace(&self, run: &Run) -> bool {
         self.exit(run.process).is_none_or(|exit| {
             self.is_orderly(exit)
-                || run.ended().saturating_add(MAX_TRANSIT) < exit.started + self.scenario.grace()
+                || self.after(run.ended(), MAX_TRANSIT) < exit.started + self.scenario.grace()
         })
     }
 
     /// Returns whether `node` may lead to the same server as another node, so that the manager refuses one of them.
     fn is_duplicate(&self, call: &Call, node: NodeId) -> bool {
-        self.scenario.has(Feature::Aliases) && (node == ALIAS || node.get() == 1 || call.is_reverse)
+        let is_shared = node == ALIAS || node.get() == 1 || call.is_reverse;
+        Exception::SharedServer.waives(Ends, self.scenario.has(Feature::Aliases) && is_shared)
     }
 }

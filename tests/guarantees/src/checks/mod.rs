@@ -1,6 +1,9 @@
 //! Checks a history against the guarantees. Payloads are compared on arrival, so that the history need not keep them.
 
 mod causes;
+mod exceptions;
+
+pub(crate) use exceptions::{Exception, Guarantee};
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -8,23 +11,27 @@ use std::time::Duration;
 
 use gorums_runtime::NodeId;
 
-use crate::history::{Call, CallEnd, Cause, History, Report, Run, RunEnd};
+use crate::history::{Call, CallEnd, History, Report, Run, RunEnd};
 use crate::network::Host;
 use crate::plan::{Kind, MAX_ATTEMPTS};
-use crate::scenario::{Feature, Mode, Scenario};
+use crate::replica::PLANNED_FAILURE;
+use crate::scenario::{Mode, Scenario};
 
 /// The error of a few timers that each round up to a millisecond.
 const TIMER_SLACK: Duration = Duration::from_millis(5);
 
+/// The time in which a client notices a silent connection; see `docs/limits.md`.
+const DETECTION_TIME: Duration = Duration::from_secs(15);
+
 pub(crate) fn violations(scenario: &Scenario, history: &History) -> Vec<String> {
+    let mut runs = BTreeMap::<_, Vec<_>>::new();
+    for run in &history.runs {
+        runs.entry((run.call, run.node)).or_default().push(run);
+    }
     let checker = Checker {
         scenario,
         history,
-        runs: history
-            .runs
-            .iter()
-            .map(|run| ((run.call, run.node), run))
-            .collect(),
+        runs,
         violations: RefCell::new(history.violations.clone()),
     };
     checker.at_most_once();
@@ -34,10 +41,12 @@ pub(crate) fn violations(scenario: &Scenario, history: &History) -> Vec<String> 
         checker.servers_count_once(id, call);
         checker.unhandled_is_true(id, call);
         checker.failures_have_causes(id, call);
+        checker.retries_are_made(id, call);
         checker.stragglers_arrive(id, call);
     }
     checker.no_silent_loss();
     checker.shutdown_waits_for_handlers();
+    checker.one_way_handlers_are_not_cancelled();
     if scenario.mode == Mode::Simulated {
         checker.time_limits_hold();
     }
@@ -47,8 +56,8 @@ pub(crate) fn violations(scenario: &Scenario, history: &History) -> Vec<String> 
 struct Checker<'a> {
     scenario: &'a Scenario,
     history: &'a History,
-    /// The last run of each call on each node.
-    runs: BTreeMap<(usize, NodeId), &'a Run>,
+    /// The runs of each call on each node.
+    runs: BTreeMap<(usize, NodeId), Vec<&'a Run>>,
     violations: RefCell<Vec<String>>,
 }
 
@@ -57,20 +66,25 @@ impl Checker<'_> {
         self.violations.borrow_mut().push(violation);
     }
 
+    fn runs(&self, call: usize, node: NodeId) -> &[&Run] {
+        self.runs.get(&(call, node)).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the last run of `call` on `node`.
     fn run(&self, call: usize, node: NodeId) -> Option<&Run> {
-        self.runs.get(&(call, node)).copied()
+        self.runs(call, node).last().copied()
     }
 
     /// Guarantee 1: a call succeeds only with a quorum, and a reply stream is not cut short without an error.
     fn replies_are_complete(&self, id: usize, call: &Call) {
-        let has_replied = |&node: &NodeId| call.replies_from(node) == call.plan.replies;
-        let reads_all = call.plan.reads_rest && call.plan.hedge_after.is_none();
+        let has_replied = |node| call.replies_from(node) == call.plan.replies;
+        let reads_all = call.plan.reads_rest && !call.plan.is_thrifty;
         let is_complete = if reads_all || call.plan.kind == Kind::ReplyStream {
             call.nodes
                 .iter()
-                .all(|node| has_replied(node) || call.failed_on(*node))
+                .all(|&node| has_replied(node) || call.failed_on(node))
         } else {
-            call.nodes.iter().copied().filter(has_replied).count() >= call.plan.quorum
+            call.plan.quorum.is_met(&call.nodes, has_replied)
         };
         if call.is_completed() && !is_complete {
             self.fail(format!(
@@ -81,12 +95,10 @@ impl Checker<'_> {
 
     /// Guarantee 2.
     fn at_most_once(&self) {
-        let mut counts = BTreeMap::new();
-        for &Run { call, node, .. } in &self.history.runs {
-            let count = counts.entry((call, node)).or_insert(0);
-            *count += 1;
-            let may_retry = self.history.calls[call].plan.may_retry();
-            if *count > if may_retry { MAX_ATTEMPTS } else { 1 } {
+        for (&(call, node), runs) in &self.runs {
+            let (count, plan) = (runs.len(), self.history.calls[call].plan);
+            let is_retried = plan.may_retry() && count <= MAX_ATTEMPTS as usize;
+            if count > 1 && !Exception::Retry.waives(Guarantee::Order, is_retried) {
                 self.fail(format!(
                     "at most once: node {node} handled call {call} {count} times"
                 ));
@@ -94,29 +106,16 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 2, for the calls that one task sends at once on a node stream.
+    /// Guarantee 2.
     fn in_order(&self) {
-        if self.scenario.has(Feature::PlainGrpc) {
-            return;
-        }
         let mut latest = BTreeMap::new();
-        for &Run {
-            call: id,
-            node,
-            process,
-            ..
-        } in &self.history.runs
-        {
-            let call = &self.history.calls[id];
-            let is_ordered = call.parent.is_none()
-                && !call.plan.may_retry()
-                && call.plan.hedge_after.is_none()
-                && !matches!(call.plan.kind, Kind::Upload | Kind::Concurrent);
-            if is_ordered
-                && let Some(previous) = latest.insert((call.process, call.plan.lane, node, process), id)
+        for run in &self.history.runs {
+            let (id, node, call) = (run.call, run.node, &self.history.calls[run.call]);
+            let sequence = (call.process, call.plan.lane, node, run.process);
+            if self.is_ordered(call)
+                && let Some(previous) = latest.insert(sequence, id)
                 && previous > id
-                // A node that is removed and added again is a new node.
-                && !self.causes(call, node, self.history.calls[previous].started).any(|cause| cause == Cause::NodeRemoval)
+                && !self.explains_overtaking(call, &self.history.calls[previous], node)
             {
                 self.fail(format!(
                     "in order: node {node} handled call {id} after call {previous}"
@@ -131,7 +130,9 @@ impl Checker<'_> {
         for &(node, run) in &call.replies {
             let process = self.history.runs[run].process;
             let first = *nodes.entry(process).or_insert(node);
-            if first != node && !call.is_reverse {
+            if first != node
+                && !Exception::ReverseCall.waives(Guarantee::CountsOnce, call.is_reverse)
+            {
                 self.fail(format!(
                     "counts once: call {id} counted process {process} as nodes {first} and {node}"
                 ));
@@ -179,7 +180,7 @@ impl Checker<'_> {
         for ((process, node), calls) in lost {
             let reported = self.reported_losses(process, node);
             if calls.len() > reported && self.can_report_losses(process) {
-                self.fail(format!("no silent loss: process {process} reported {reported} losses on node {node}, but lost calls {calls:?}"));
+                self.fail(format!("no silent loss: process {process} reported {reported} losses on node {node}, but lost {} calls, such as {}", calls.len(), calls[0]));
             }
         }
     }
@@ -240,12 +241,49 @@ impl Checker<'_> {
             }
         }
         if matches!(call.end, Some((_, CallEnd::Failed { .. })))
-            && call.errors.is_empty()
+            && call
+                .plan
+                .quorum
+                .is_met(&call.nodes, |node| !call.failed_on(node))
             && !self.explains_early_end(call)
         {
             self.fail(format!(
-                "no cause: call {id} failed, but none of its nodes did"
+                "no cause: call {id} failed, but a quorum of its nodes did not"
             ));
+        }
+    }
+
+    /// Guarantee 6: a call gives up on a node only after its last attempt, even if the caller is shutting down.
+    fn retries_are_made(&self, id: usize, call: &Call) {
+        // An attempt that would miss the deadline is not made, and a thrifty call may replace the node instead.
+        if !call.plan.may_retry() || call.plan.is_thrifty || self.has_expired(call, Duration::MAX) {
+            return;
+        }
+        for error in call.errors.iter().filter(|it| it.code() == PLANNED_FAILURE) {
+            let node = error.node_id();
+            let attempts = self.runs(id, node).len();
+            if attempts < MAX_ATTEMPTS as usize && !self.may_lose_attempt(call, node) {
+                self.fail(format!(
+                    "graceful: call {id} gave up on node {node} after {attempts} attempts"
+                ));
+            }
+        }
+    }
+
+    /// Guarantee 6.
+    fn one_way_handlers_are_not_cancelled(&self) {
+        for (id, run) in self.history.runs.iter().enumerate() {
+            let call = &self.history.calls[run.call];
+            if call.plan.kind.is_one_way()
+                && call.is_completed()
+                && run.is_cancelled
+                && !self.explains_cancellation(call, run)
+            {
+                self.fail(format!(
+                    "graceful: run {id} of one-way call {} was cancelled",
+                    run.call
+                ));
+            }
         }
     }
 
@@ -255,7 +293,7 @@ impl Checker<'_> {
             if call.is_completed()
                 && !call.failed_on(node)
                 && self.run(id, node).is_none()
-                && !self.explains_missing_request(call, node)
+                && !self.explains_missing_request(id, call, node)
             {
                 self.fail(format!("graceful: call {id} never reached node {node}"));
             }
@@ -265,19 +303,25 @@ impl Checker<'_> {
     /// Guarantee 7. The phases of the run check the rest of it.
     fn time_limits_hold(&self) {
         for (id, call) in self.history.calls.iter().enumerate() {
-            if call
-                .plan
-                .timeout
-                .is_some_and(|timeout| call.ended() > call.started + timeout + TIMER_SLACK)
-            {
+            if call.plan.timeout.is_some_and(|timeout| {
+                call.ended() > self.after(call.started, timeout + TIMER_SLACK)
+            }) {
                 self.fail(format!("everything ends: call {id} outlasted its deadline"));
             }
         }
+        for silence in &self.history.silences {
+            if silence.ended > self.after(silence.started, DETECTION_TIME + TIMER_SLACK) {
+                self.fail(format!(
+                    "everything ends: the client kept silent connection {} for {:?}",
+                    silence.connection,
+                    silence.ended - silence.started
+                ));
+            }
+        }
         for (id, process) in self.history.processes.iter().enumerate() {
-            if process
-                .exit
-                .is_some_and(|exit| exit.ended > exit.started + self.scenario.grace() + TIMER_SLACK)
-            {
+            if process.exit.is_some_and(|exit| {
+                exit.ended > self.after(exit.started, self.scenario.grace() + TIMER_SLACK)
+            }) {
                 self.fail(format!(
                     "everything ends: process {id} outlasted its grace period"
                 ));

@@ -1,0 +1,3 @@
+//! Task delays for this repository's simulation.
+
+pub use crate::util::delay::{Gate, delayable, set_gates};
