@@ -133,6 +133,23 @@ pub(crate) async fn inject(world: Arc<World>) {
     }
 }
 
+/// Restarts `host` gracefully, while its latest calls may be at any stage.
+pub(crate) async fn restart_soon(world: Arc<World>, host: Host) {
+    sleep(world.duration(200)).await;
+    let started = world.now();
+    if restart(&world, &[host], true, || {}).await {
+        let ended = world.now();
+        world.history().disruptions.push(Disruption {
+            cause: Cause::GracefulRestart,
+            host,
+            peer: None,
+            lane: None,
+            started,
+            ended,
+        });
+    }
+}
+
 /// Silences `connections` for good. If the runtime need not notice that, the operating system gives up on them in the end.
 async fn silence(world: &World, connections: Vec<Arc<Connection>>) {
     connections.iter().for_each(|it| it.silence());

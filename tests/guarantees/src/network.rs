@@ -151,7 +151,13 @@ impl Network {
 fn draw_link(scenario: &Scenario, rng: &mut Rng) -> Link {
     let mut link = Link::new();
     if scenario.has(Feature::DelayedLinks) {
-        link = link.with_delay(Duration::from_millis(log_uniform(50, rng) as u64));
+        // A connection has to outlast its handshakes.
+        let max_millis = if scenario.has(Feature::ShortAges) {
+            3
+        } else {
+            50
+        };
+        link = link.with_delay(Duration::from_millis(log_uniform(max_millis, rng) as u64));
     }
     if scenario.has(Feature::NarrowLinks) {
         // The slowest link carries a run's whole payload budget in about two seconds.

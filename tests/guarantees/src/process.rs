@@ -25,7 +25,7 @@ use crate::plan::GROUPS;
 use crate::proto::sim_gorums::SimReplicaServer;
 use crate::quorum::Quorum;
 use crate::replica::Replica;
-use crate::scenario::{Feature, Mode, log_uniform};
+use crate::scenario::{Feature, log_uniform};
 use crate::tls;
 use crate::world::World;
 
@@ -331,9 +331,7 @@ impl Setup<'_> {
         let scenario = &self.world.scenario;
         let mut server = Server::new(self.router()).grace(scenario.grace());
         if scenario.has(Feature::ConnectionAgeing) {
-            // A connection has to outlast its handshakes.
-            let is_near = scenario.mode == Mode::Real || !scenario.has(Feature::DelayedLinks);
-            let is_short = is_near && scenario.has(Feature::ShortAges);
+            let is_short = scenario.has(Feature::ShortAges);
             let millis = if is_short { 40..200 } else { 300..2000 };
             let age = Duration::from_millis(self.world.rng().u64(millis));
             server = server.configure(|server| server.max_connection_age(age));

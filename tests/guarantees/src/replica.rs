@@ -140,7 +140,10 @@ impl Handler<'_> {
             self.record(RunEnd::Panicked);
             // Skips the panic hook, which counts every other panic as a violation.
             resume_unwind(Box::new("planned panic"))
-        } else if self.sometimes(Feature::FailingHandlers, 10) {
+        } else if self.sometimes(
+            Feature::FailingHandlers,
+            self.replica.world.scenario.failure_rarity,
+        ) {
             self.record(RunEnd::Failed);
             Err(Status::new(PLANNED_FAILURE, "planned failure"))
         } else {

@@ -52,7 +52,7 @@ features! {
     CancelRest: 20,
     SlowHandlers: 60,
     ReleasingHandlers: 40,
-    FailingHandlers: 20,
+    FailingHandlers: 30,
     PanickingHandlers: 20,
     ConnectionAgeing: 30,
     ShortGrace: 25,
@@ -74,7 +74,7 @@ features! {
     AdmissionControl: 25,
     /// Callers read the responses that arrive after the quorum.
     Rest: 25,
-    Retries: 25,
+    Retries: 35,
     /// Flow control windows of 64 KiB to 1 MiB.
     SmallWindows: 30,
     Compression: 20,
@@ -82,8 +82,8 @@ features! {
     MaxLag: 15,
     /// Tasks are delayed at random when they are spawned or woken.
     TaskDelays: 60,
-    /// With `ConnectionAgeing`, connections last only a few round trips.
-    ShortAges: 40,
+    /// With `ConnectionAgeing`, connections last only tens of milliseconds, on links with little delay.
+    ShortAges: 50,
     DefaultTimeout: 20,
     LegacyProtocol: 12,
     /// Clients connect before their first call.
@@ -100,7 +100,9 @@ features! {
     /// A host restarts without closing its connections.
     PowerCuts: 15,
     /// Once, more calls start than `node_errors()` can buffer.
-    Floods: 3,
+    Floods: 2,
+    /// Clients often shut down right after they have started some calls.
+    ShortLivedClients: 25,
 }
 
 impl Feature {
@@ -127,6 +129,8 @@ pub(crate) struct Scenario {
     pub(crate) kinds: Vec<Kind>,
     /// One in this many steps of a handler is slow.
     pub(crate) slowness_rarity: u32,
+    /// One in this many handlers fails.
+    pub(crate) failure_rarity: u32,
     /// One in this many payloads is near a threshold.
     pub(crate) threshold_rarity: u32,
     pub(crate) default_timeout: Option<Duration>,
@@ -159,6 +163,12 @@ impl Scenario {
                 features.retain(|&feature| feature != excluded);
             }
         }
+        // Reconnecting that often for minutes would take too much processor time.
+        if features.contains(&Feature::ShortAges) && features.contains(&Feature::ConnectionAgeing) {
+            features.retain(|&it| it != Feature::IdlePeriods || with.contains(&it));
+        } else {
+            features.retain(|&feature| feature != Feature::ShortAges);
+        }
         let many_servers = rng.u32(FEW_SERVERS + 1..=MAX_SERVERS);
         if features.contains(&Feature::LargeClusters) {
             servers = many_servers;
@@ -174,6 +184,7 @@ impl Scenario {
             clients,
             kinds,
             slowness_rarity: rng.u32(1..=4),
+            failure_rarity: 2 << rng.u32(..3),
             threshold_rarity: 1 << rng.u32(..4),
             default_timeout: features
                 .contains(&Feature::DefaultTimeout)

@@ -84,7 +84,13 @@ impl World {
                 sleep(self.duration(2000)).await;
             }
             let is_flood = step == flood_step && self.has(Feature::Floods);
-            self.start_calls(&mut calls, is_flood).await;
+            if let Some(host @ Host::Client(_)) = self.start_calls(&mut calls, is_flood).await
+                && self
+                    .scenario
+                    .sometimes(Feature::ShortLivedClients, 3, &mut rng)
+            {
+                faults.spawn(faults::restart_soon(Arc::clone(self), host));
+            }
             let is_idle = self.scenario.sometimes(Feature::IdlePeriods, 4, &mut rng);
             sleep(self.duration(if is_idle { 60_000 } else { max_gap_millis })).await;
         }
@@ -92,15 +98,17 @@ impl World {
         self.expect("all calls end", calls.join_all()).await;
     }
 
-    /// Starts some calls in one process.
-    async fn start_calls(self: &Arc<Self>, calls: &mut JoinSet<CallEnd>, is_flood: bool) {
+    /// Starts some calls in one process, and returns its host.
+    async fn start_calls(
+        self: &Arc<Self>,
+        calls: &mut JoinSet<CallEnd>,
+        is_flood: bool,
+    ) -> Option<Host> {
         let mut rng = self.rng();
         let mut callers = self.running();
         callers.retain(|process| !self.restarting().contains(&process.host));
         callers.retain(|process| !Target::all(self, process).is_empty());
-        let Some(process) = rng.choice(callers) else {
-            return;
-        };
+        let process = rng.choice(callers)?;
         let is_burst = self.scenario.sometimes(Feature::Bursts, 8, &mut rng);
         let count = if is_flood {
             rng.usize(NodeErrors::CAPACITY..3 * NodeErrors::CAPACITY)
@@ -117,6 +125,7 @@ impl World {
                 calls.spawn(delayable(call));
             }
         }
+        Some(process.host)
     }
 
     /// Checks that every process reaches all of its peers again, and that background work ends.

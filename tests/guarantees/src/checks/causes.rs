@@ -41,7 +41,11 @@ impl Checker<'_> {
             _ => false,
         };
         // A server that shuts down may refuse a request, but has to answer one that it has started in time.
-        let is_owed_reply = !call.is_reverse
+        let never_ends =
+            self.scenario.has(Feature::LegacyProtocol) && call.plan.kind.streams_replies();
+        let is_owed_reply = !Exception::ReverseCall.waives(Graceful, call.is_reverse)
+            && !Exception::Legacy.waives(Ends, never_ends)
+            // The error may be that of a later attempt.
             && !call.plan.may_retry()
             && run.is_some_and(|run| self.ends_within_grace(run));
         is_planned
