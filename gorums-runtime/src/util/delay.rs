@@ -12,6 +12,7 @@ pub(crate) fn delayable<F>(task: F) -> F {
 
 #[cfg(feature = "_simulation")]
 mod hook {
+    use std::any::type_name;
     use std::cell::RefCell;
     use std::pin::Pin;
     use std::task::{Context, Poll, ready};
@@ -21,19 +22,25 @@ mod hook {
     /// A check before each poll of a task. The task waits while it returns `Pending`.
     pub type Gate = Box<dyn FnMut(&mut Context<'_>) -> Poll<()> + Send>;
 
+    type NewGate = Box<dyn Fn(&'static str) -> Gate>;
+
     thread_local! {
-        static NEW_GATE: RefCell<Option<Box<dyn Fn() -> Gate>>> = const { RefCell::new(None) };
+        static NEW_GATE: RefCell<Option<NewGate>> = const { RefCell::new(None) };
     }
 
-    /// Gives a gate to each task that this thread spawns from now on.
-    pub fn set_gates(new_gate: impl Fn() -> Gate + 'static) {
+    /// Gives a gate to each task that this thread spawns from now on. `new_gate` gets the name of the task's type.
+    pub fn set_gates(new_gate: impl Fn(&'static str) -> Gate + 'static) {
         NEW_GATE.set(Some(Box::new(new_gate)));
     }
 
     /// Marks a task that the simulation may delay.
     pub fn delayable<F: Future>(task: F) -> impl Future<Output = F::Output> {
         // The thread-local may already be destroyed during thread exit.
-        let gate = NEW_GATE.try_with(|it| it.borrow().as_ref().map(|new_gate| new_gate()));
+        let gate = NEW_GATE.try_with(|it| {
+            it.borrow()
+                .as_ref()
+                .map(|new_gate| new_gate(type_name::<F>()))
+        });
         Gated {
             gate: gate.ok().flatten(),
             task,

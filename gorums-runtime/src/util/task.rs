@@ -65,7 +65,7 @@ impl Tasks {
 
     /// Runs `task` until it completes or the group is closed.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
-        self.spawn_boxed(task.boxed())
+        self.spawn_boxed(delayable(task).boxed())
     }
 
     /// Spawns a boxed future, so that tokio's task code is instantiated only once.

@@ -1,5 +1,6 @@
 //! Random delays of tasks. Without them, one thread runs tasks in the order in which they were woken, which hides races.
 
+use std::ops::Range;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
@@ -7,24 +8,28 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use gorums_runtime::simulation::{Gate, set_gates};
-use tokio::time::{Instant, Sleep, sleep};
+use tokio::time::{Instant, Sleep, sleep_until};
 
 use crate::scenario::{Feature, Mode, Scenario, log_uniform};
 
 /// The most turns that a task gives to other tasks before one poll.
 const MAX_YIELDS: usize = 64;
 
-/// The stall time that may be spent at once. In the long run, stalls take at most a quarter of the time.
+/// The stall time that may be spent at once. In the long run, some task is stalled for at most half of the time.
 const MAX_STALL_BURST: Duration = Duration::from_millis(500);
 
 /// The delays of one run. A delayed task either yields, which takes no time, or stalls like a preempted thread.
+///
+/// A race usually needs one task to be late while the others are not. Each seed therefore stalls only some types of tasks.
 #[derive(Clone)]
 pub(crate) struct Delays(Arc<Mutex<State>>);
 
 struct State {
     rng: Rng,
     is_on: bool,
-    max_stall_millis: usize,
+    /// Selects the types of tasks that stall.
+    salt: u64,
+    max_stall_millis: u64,
     /// One in this many wake-ups yields.
     yield_rarity: u32,
     /// One in this many new tasks stalls.
@@ -33,7 +38,8 @@ struct State {
     wake_stall_rarity: u32,
     /// The time by which the stalls so far are paid for.
     paid_until: Option<Instant>,
-    stalls: Vec<(Instant, Duration)>,
+    /// The disjoint periods in which some task is stalled, in order.
+    stalls: Vec<Range<Instant>>,
 }
 
 enum Delay {
@@ -46,13 +52,14 @@ impl Delays {
         let mut rng = Rng::with_seed(!scenario.seed);
         Self(Arc::new(Mutex::new(State {
             is_on: scenario.has(Feature::TaskDelays),
+            salt: rng.u64(..),
             max_stall_millis: match scenario.mode {
-                Mode::Simulated => [0, 8, 200, 200][rng.usize(..4)],
+                Mode::Simulated => [4, 50, 200, 200][rng.usize(..4)],
                 Mode::Real => 8,
             },
             yield_rarity: 2 << rng.u32(..5),
-            spawn_stall_rarity: 2 << rng.u32(..4),
-            wake_stall_rarity: 32 << rng.u32(..6),
+            spawn_stall_rarity: 2 << rng.u32(..2),
+            wake_stall_rarity: 8 << rng.u32(..8),
             paid_until: None,
             stalls: Vec::new(),
             rng,
@@ -62,20 +69,28 @@ impl Delays {
     /// Delays the tasks that the current thread spawns.
     pub(crate) fn install(&self) {
         let delays = self.clone();
-        set_gates(move || delays.gate());
+        set_gates(move |task_type| delays.gate(task_type));
     }
 
-    /// Returns the start and length of each stall, in order.
-    pub(crate) fn stalls(&self) -> Vec<(Instant, Duration)> {
+    /// Returns the periods in which some task was stalled.
+    pub(crate) fn stalls(&self) -> Vec<Range<Instant>> {
         self.0.lock().unwrap().stalls.clone()
     }
 
-    pub(crate) fn gate(&self) -> Gate {
+    pub(crate) fn gate(&self, task_type: &str) -> Gate {
         let state = Arc::clone(&self.0);
+        let salt = state.lock().unwrap().salt;
+        let hash = task_type
+            .bytes()
+            .fold(salt, |hash, byte| hash.wrapping_mul(31) ^ u64::from(byte));
+        let may_stall = Rng::with_seed(hash).u32(..4) == 0;
         let (mut delay, mut is_new) = (None, true);
         Box::new(move |cx| {
             if delay.is_none() {
-                delay = state.lock().unwrap().draw(std::mem::take(&mut is_new));
+                delay = state
+                    .lock()
+                    .unwrap()
+                    .draw(std::mem::take(&mut is_new), may_stall);
             }
             if let Some(delay) = &mut delay {
                 ready!(delay.poll(cx));
@@ -87,7 +102,7 @@ impl Delays {
 }
 
 impl State {
-    fn draw(&mut self, is_new: bool) -> Option<Delay> {
+    fn draw(&mut self, is_new: bool, may_stall: bool) -> Option<Delay> {
         if !self.is_on {
             return None;
         }
@@ -96,19 +111,28 @@ impl State {
         } else {
             (self.wake_stall_rarity, self.yield_rarity)
         };
-        if self.max_stall_millis > 0 && self.rng.u32(..stall_rarity) == 0 {
-            let now = Instant::now();
-            let paid_until = self.paid_until.map_or(now, |until| until.max(now));
-            if paid_until - now < 4 * MAX_STALL_BURST {
-                let millis = log_uniform(self.max_stall_millis, &mut self.rng).max(1);
-                let length = Duration::from_millis(millis as u64);
-                self.paid_until = Some(paid_until + 4 * length);
-                self.stalls.push((now, length));
-                return Some(Delay::Stall(Box::pin(sleep(length))));
-            }
+        if may_stall
+            && self.rng.u32(..stall_rarity) == 0
+            && let Some(end) = self.stall()
+        {
+            return Some(Delay::Stall(Box::pin(sleep_until(end))));
         }
         let yields = self.rng.u32(..yield_rarity) == 0;
         yields.then(|| Delay::Yields(log_uniform(MAX_YIELDS, &mut self.rng)))
+    }
+
+    /// Records a stall and returns its end, unless there were too many lately.
+    fn stall(&mut self) -> Option<Instant> {
+        let now = Instant::now();
+        let paid_until = self.paid_until.map_or(now, |until| until.max(now));
+        if paid_until - now >= 2 * MAX_STALL_BURST {
+            return None;
+        }
+        let end = now + Duration::from_millis(self.rng.u64(1..=self.max_stall_millis));
+        let current = self.stalls.pop_if(|it| it.end >= now).unwrap_or(now..now);
+        self.paid_until = Some(paid_until + 2 * end.saturating_duration_since(current.end));
+        self.stalls.push(current.start..end.max(current.end));
+        Some(end)
     }
 }
 

@@ -161,13 +161,14 @@ async fn silence(world: &World, connections: Vec<Arc<Connection>>) {
 
 /// Records the failures of single connections. Each lasts until both ends have closed the connection.
 pub(crate) fn record_connections(world: &World) {
+    let connections = world.network().connections.clone();
     // The lanes of other callers share the default connection at times.
     let has_own_lanes = |host| {
         matches!(host, Host::Client(_))
+            && connections.len() <= u16::MAX.into()
             && !world.has(Feature::ReverseCalls)
             && !world.scenario.may_misroute()
     };
-    let connections = world.network().connections.clone();
     for (index, connection) in connections.iter().enumerate() {
         let state = connection.state();
         let (cause, started) = match (state.silenced, state.reset) {

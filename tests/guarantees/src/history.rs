@@ -17,7 +17,7 @@ pub(crate) struct History {
     pub(crate) runs: Vec<Run>,
     pub(crate) disruptions: Vec<Disruption>,
     pub(crate) reports: Vec<Report>,
-    /// The periods in which a task was held up, in the order of their starts.
+    /// The disjoint periods in which some task was stalled, in order.
     pub(crate) stalls: Vec<Range<Duration>>,
     pub(crate) silences: Vec<Silence>,
     /// Violations that were evident on the spot, such as a wrong payload.

@@ -112,7 +112,7 @@ impl Network {
         listener
     }
 
-    /// Opens a connection. Its source port is its index in `connections`.
+    /// Opens a connection. Its source port is its index in `connections`, until the ports wrap around.
     pub(crate) fn connect(
         &mut self,
         from: Host,
@@ -133,7 +133,7 @@ impl Network {
                 [Box::pin(client), Box::pin(server)]
             }
         };
-        let port = u16::try_from(self.connections.len()).or(Err(io::ErrorKind::AddrInUse))?;
+        let port = self.connections.len() as u16;
         let source = SocketAddr::new(self.addresses[&from].ip(), port);
         let connection = Connection::new(from, *host);
         let (client, server) = connection.ends(sockets, source, server_gate);

@@ -279,7 +279,8 @@ impl Setup<'_> {
                     if exit.is_some_and(|exit| exit.ended <= world.now()) {
                         return Err(io::ErrorKind::NetworkDown.into());
                     }
-                    let (mode, gate) = (world.scenario.mode, world.delays.gate());
+                    let (mode, gate) =
+                        (world.scenario.mode, world.delays.gate("server connection"));
                     world.network().connect(host, address, mode, gate)
                 }
             });

@@ -199,7 +199,7 @@ impl World {
         faults::record_connections(self);
         let stalls = self.delays.stalls().into_iter();
         self.history().stalls = stalls
-            .map(|(start, length)| self.time_of(start)..self.time_of(start + length))
+            .map(|stall| self.time_of(stall.start)..self.time_of(stall.end))
             .collect();
     }
 
