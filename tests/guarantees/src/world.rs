@@ -71,7 +71,13 @@ impl World {
     pub(crate) async fn run_workload(self: &Arc<Self>) {
         let mut rng = self.rng();
         let (mut calls, mut faults) = (JoinSet::new(), JoinSet::new());
-        let max_gap_millis = 8 << rng.u32(..9);
+        // Calls have to be frequent to meet the handovers of short-lived connections.
+        let max_gap_millis = 8
+            << rng.u32(if self.has(Feature::ShortAges) {
+                2..5
+            } else {
+                0..9
+            });
         let steps_per_fault = rng.u32(2..10);
         let steps = rng.u32(5..40);
         let flood_step = rng.u32(..steps);

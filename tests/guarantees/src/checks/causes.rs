@@ -337,8 +337,12 @@ impl Checker<'_> {
         let server_closes =
             has(Feature::ConnectionAgeing) && has(Feature::ShortGrace) && is_held_up;
         // After the grace period, a server waits for its own handlers but not for those of its client.
-        Exception::AgedConnection.waives(Graceful, server_closes && !has_started)
-            || Exception::ReverseCall.waives(Graceful, server_closes && call.is_reverse)
+        let follows_handover =
+            call.is_reverse && has(Feature::ConnectionAgeing) && has(Feature::TaskDelays);
+        Exception::AgedConnection.waives(
+            Graceful,
+            (server_closes || follows_handover) && !has_started,
+        ) || Exception::ReverseCall.waives(Graceful, server_closes && call.is_reverse)
     }
 
     /// Returns whether admission control may have rejected `call`. It does so for all nodes or none, and only while a similar
