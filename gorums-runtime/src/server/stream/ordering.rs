@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
-use tokio::sync::OwnedMutexGuard;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
@@ -31,25 +30,28 @@ pub(super) struct NamedClients(Arc<Mutex<HashMap<ClientName, Client>>>);
 struct Client {
     /// The number of its newest stream.
     newest: Option<u64>,
-    /// The number of each registered stream, and the token that aborts it.
-    streams: Vec<(u64, CancellationToken)>,
-    /// Held by the stream whose requests are being handled.
-    ordering: Arc<tokio::sync::Mutex<()>>,
+    /// Its registered streams, oldest first.
+    streams: Vec<Registered>,
 }
 
-/// A stream's entry in [`NamedClients`], removed on drop.
+struct Registered {
+    number: u64,
+    /// Aborts the stream.
+    end: CancellationToken,
+    /// Cancelled once the stream starts no more handlers.
+    released: CancellationToken,
+}
+
+/// A stream's entry in [`NamedClients`], removed on drop. It is also the stream's place in the order, so that the place does
+/// not depend on when the stream's task is first polled.
 pub(super) struct StreamEntry {
     clients: NamedClients,
     stream: StreamName,
-    ordering: Arc<tokio::sync::Mutex<()>>,
+    released: CancellationToken,
 }
 
 /// The right to start handlers. Only one of a client's streams holds it at a time.
-pub(super) struct OrderingGuard {
-    // Field order matters: the client's entry must outlive the lock guard.
-    _lock: OwnedMutexGuard<()>,
-    _entry: Arc<StreamEntry>,
-}
+pub(super) struct OrderingGuard(Arc<StreamEntry>);
 
 impl NamedClients {
     /// Registers a stream, and aborts the client's older streams unless `follows` is set. A newer stream aborts this
@@ -74,25 +76,39 @@ impl NamedClients {
         }
         entry.newest = Some(number);
         if !follows {
-            entry.streams.iter().for_each(|(_, older)| older.cancel());
+            entry.streams.iter().for_each(|older| older.end.cancel());
         }
-        entry.streams.push((number, end.clone()));
-        let ordering = Arc::clone(&entry.ordering);
+        let released = CancellationToken::new();
+        entry.streams.push(Registered {
+            number,
+            end: end.clone(),
+            released: released.clone(),
+        });
         Ok(Arc::new(StreamEntry {
             clients: self.clone(),
             stream,
-            ordering,
+            released,
         }))
     }
 }
 
 impl StreamEntry {
-    /// Waits until the client's older streams have released the ordering lock.
+    /// Waits until each of the client's older streams has dropped its guard or its entry.
     pub(super) async fn acquire(self: Arc<Self>) -> OrderingGuard {
-        OrderingGuard {
-            _lock: Arc::clone(&self.ordering).lock_owned().await,
-            _entry: self,
+        while let Some(released) = self.predecessor() {
+            released.cancelled().await;
         }
+        OrderingGuard(self)
+    }
+
+    /// Returns the signal of an older stream that may still start handlers.
+    fn predecessor(&self) -> Option<CancellationToken> {
+        let clients = self.clients.0.lock();
+        let streams = clients.get(&self.stream.client)?.streams.iter();
+        streams
+            .take_while(|it| it.number < self.stream.number)
+            .find(|it| !it.released.is_cancelled())
+            .map(|it| it.released.clone())
     }
 
     /// Returns whether the client has opened a newer stream.
@@ -103,11 +119,18 @@ impl StreamEntry {
     }
 }
 
+impl Drop for OrderingGuard {
+    fn drop(&mut self) {
+        self.0.released.cancel();
+    }
+}
+
 impl Drop for StreamEntry {
     fn drop(&mut self) {
+        self.released.cancel();
         if let Entry::Occupied(mut entry) = self.clients.0.lock().entry(self.stream.client) {
             let streams = &mut entry.get_mut().streams;
-            streams.retain(|(number, _)| *number != self.stream.number);
+            streams.retain(|it| it.number != self.stream.number);
             if streams.is_empty() {
                 entry.remove();
             }
@@ -159,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn streams_acquire_the_lock_in_order() {
+    fn streams_acquire_their_guards_in_order() {
         let clients = NamedClients::default();
         let [first, second, third] =
             [1, 2, 3].map(|number| register(&clients, 1, number).expect("it is newer"));
@@ -172,6 +195,19 @@ mod tests {
         assert!((&mut newest).now_or_never().is_none());
         drop(guard);
         assert!(newest.now_or_never().is_some());
+    }
+
+    #[test]
+    fn newer_stream_waits_for_an_older_one_whose_task_has_not_started() {
+        let clients = NamedClients::default();
+        let [older, newer] =
+            [1, 2].map(|number| register(&clients, 1, number).expect("it is newer"));
+        let mut waiting = Box::pin(newer.acquire());
+        assert!((&mut waiting).now_or_never().is_none());
+        let guard = Arc::clone(&older).acquire().now_or_never();
+        assert!(guard.is_some() && (&mut waiting).now_or_never().is_none());
+        drop(guard);
+        assert!(waiting.now_or_never().is_some());
     }
 
     #[test]

@@ -241,7 +241,7 @@ impl Scheduler {
             && self.running == 0
     }
 
-    /// Releases the ordering lock to the client's next stream, if this one has no more requests to start.
+    /// Releases the ordering guard to the client's next stream, if this one has no more requests to start.
     #[inline]
     pub(super) fn release_ordering(&mut self) {
         let is_last = self.closed || self.is_last || self.is_rejecting;
