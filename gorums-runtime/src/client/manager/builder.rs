@@ -318,7 +318,11 @@ impl ManagerBuilder {
     }
 
     fn dialer(&self) -> Dialer {
-        Dialer::new(self.connection.clone(), self.shared(), self.itself.clone())
+        let mut connection = self.connection.clone();
+        if connection.transport == Transport::NodeStream {
+            connection.silence_interval = self.messages.stream_keep_alive;
+        }
+        Dialer::new(connection, self.shared(), self.itself.clone())
     }
 
     /// Creates the state shared by all nodes of a new manager.
@@ -455,8 +459,8 @@ impl ManagerBuilder {
     /// A ping can be delayed by the data ahead of it, so the timeout is extended while the
     /// connection makes progress.
     ///
-    /// Node streams to servers of this crate do not need pings; see
-    /// [`stream_keep_alive`](Self::stream_keep_alive). With [`Transport::Grpc`] or Go servers, only
+    /// Node streams do not need pings; see
+    /// [`stream_keep_alive`](Self::stream_keep_alive). With [`Transport::Grpc`], only
     /// a deadline detects a vanished host: **a call without a deadline waits for as long as the
     /// operating system keeps the connection**. Set one of the following:
     ///
@@ -486,8 +490,10 @@ impl ManagerBuilder {
     ///
     /// After three silent intervals, the stream's calls fail with `Unavailable`, and the next call
     /// reconnects. This detects a vanished host without HTTP/2 pings, which some servers penalize.
-    /// It has no effect on Go servers or with [`Transport::Grpc`]; use
-    /// [`keep_alive`](Self::keep_alive) there.
+    /// Go servers send no keepalive messages, and neither does a connection without a stream. After
+    /// two silent intervals, the client therefore asks for an HTTP/2 acknowledgement of another kind.
+    ///
+    /// This option has no effect with [`Transport::Grpc`]; use [`keep_alive`](Self::keep_alive) there.
     pub fn stream_keep_alive(mut self, interval: impl Into<Option<Duration>>) -> Self {
         let (shortest, longest) = (Duration::from_secs(1), Duration::from_secs(60 * 60));
         let interval = interval.into();

@@ -226,7 +226,8 @@ impl Opener {
     }
 
     /// Waits for the response headers, for at most the previously negotiated idle timeout. Without
-    /// one there is no limit, because Go servers send headers only with their first reply.
+    /// one, only a silent connection ends the wait, because Go servers send headers only with their
+    /// first reply.
     async fn with_idle_timeout<T>(&self, opened: impl Future<Output = T>) -> Result<T, Status> {
         let timeout = *self.idle_timeout.lock();
         let Some(timeout) = timeout else {

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ use crate::net::tls::TlsError;
 #[cfg(unix)]
 use crate::rpc::Address;
 use crate::rpc::{NodeAddress, ProvedIdentity, Side};
-use crate::util::Mutex;
+use crate::util::{Flag, Mutex};
 
 /// The delay before the next IP address is tried in parallel, as RFC 8305 recommends.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
@@ -31,6 +32,7 @@ pub(super) struct Dial {
     node: NodeAddress,
     timeout: Duration,
     keep_alive: Option<KeepAlive>,
+    silence_interval: Option<Duration>,
     connector: Connector,
     resolver: Resolver,
     last_address: Mutex<Option<LastAddress>>,
@@ -46,11 +48,11 @@ pub(super) struct Established {
 }
 
 /// The IP address of the most recent connection.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct LastAddress {
     address: SocketAddr,
-    /// The sort key of the address: normally first, but last after its connection was aborted.
-    rank: usize,
+    /// Set if the connection went silent or was aborted. The address is then tried last instead of first.
+    is_demoted: Arc<Flag>,
 }
 
 /// The furthest stage that an attempt has reached on any IP address.
@@ -92,6 +94,7 @@ impl Dial {
             node: node.clone(),
             timeout: options.connect_timeout,
             keep_alive: options.keep_alive,
+            silence_interval: options.silence_interval,
             connector: match &node.address {
                 #[cfg(unix)]
                 Address::Unix(path) => Connector::unix(path.clone()),
@@ -106,13 +109,13 @@ impl Dial {
 
     /// Returns the IP address of the most recent connection, if any.
     pub(super) fn last_address(&self) -> Option<SocketAddr> {
-        self.last_address.lock().map(|reached| reached.address)
+        self.last_address.lock().as_ref().map(|it| it.address)
     }
 
     /// Makes later attempts try the most recent address last.
     pub(super) fn demote_last_address(&self) {
-        if let Some(reached) = &mut *self.last_address.lock() {
-            reached.rank = usize::MAX;
+        if let Some(reached) = &*self.last_address.lock() {
+            reached.is_demoted.set();
         }
     }
 
@@ -146,10 +149,7 @@ impl Dial {
                     () = &mut attempt_delay, if !is_last => break,
                 };
                 match outcome {
-                    Ok(connection) => {
-                        *self.last_address.lock() = Some(LastAddress { address, rank: 0 });
-                        return Ok(connection);
-                    }
+                    Ok(established) => return Ok(self.select(established)),
                     // A TLS error is more informative than a refused connection at another address.
                     Err(error) if TlsError::is_in(&error) => failure = Some(error),
                     Err(_) if failure.as_ref().is_some_and(TlsError::is_in) => {}
@@ -168,10 +168,24 @@ impl Dial {
         Err(failure.unwrap_or_else(|| io::ErrorKind::NotFound.into()))
     }
 
+    /// Adopts the winner of the race.
+    fn select(&self, mut established: Established) -> Established {
+        let is_demoted = Arc::default();
+        if let Some(interval) = self.silence_interval {
+            let connection = &mut established.connection;
+            connection.detect_silence(interval, Arc::clone(&is_demoted));
+        }
+        *self.last_address.lock() = Some(LastAddress {
+            address: established.address,
+            is_demoted,
+        });
+        established
+    }
+
     /// Interleaves IPv4 and IPv6 addresses. The most recently used address goes first, or last if it was demoted.
     fn sort_addresses(&self, addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
         let is_first_ipv6 = addresses.first().is_some_and(SocketAddr::is_ipv6);
-        let reached = *self.last_address.lock();
+        let last = self.last_address.lock().clone();
         let mut counts = [0; 2];
         let mut ranked: Vec<_> = addresses
             .into_iter()
@@ -179,8 +193,11 @@ impl Dial {
                 let is_second = address.is_ipv6() != is_first_ipv6;
                 let count = &mut counts[usize::from(is_second)];
                 *count += 1;
-                let reached = reached.filter(|reached| reached.address == address);
-                let rank = reached.map_or(*count, |reached| reached.rank);
+                let rank = match last.as_ref().filter(|last| last.address == address) {
+                    Some(last) if last.is_demoted.is_set() => usize::MAX,
+                    Some(_) => 0,
+                    None => *count,
+                };
                 (rank, is_second, address)
             })
             .collect();

@@ -25,6 +25,8 @@ pub(crate) struct ConnectionOptions {
     pub(crate) resolver: Resolver,
     pub(crate) backoff: Backoff,
     pub(crate) keep_alive: Option<KeepAlive>,
+    /// A connection fails after three silent intervals of this length.
+    pub(crate) silence_interval: Option<Duration>,
     pub(crate) user_agent: Option<String>,
     /// `None` if the connections are not encrypted.
     #[cfg(feature = "_tls-any")]
@@ -47,6 +49,7 @@ impl ConnectionOptions {
             resolver: Resolver::system(),
             backoff: Backoff::default(),
             keep_alive: None,
+            silence_interval: None,
             user_agent: None,
             #[cfg(feature = "_tls-any")]
             tls: None,

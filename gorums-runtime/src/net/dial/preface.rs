@@ -4,6 +4,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use futures::FutureExt;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
@@ -89,6 +90,11 @@ impl PrefacedIo {
             }
         }
         !self.abort.is_set() && !self.connection.has_received_goaway()
+    }
+
+    /// Fails the connection, and sets `has_failed`, once the node has been silent for three intervals.
+    pub(super) fn detect_silence(&mut self, interval: Duration, has_failed: Arc<Flag>) {
+        self.connection.detect_silence(interval, has_failed);
     }
 
     /// Dedicates the connection to bulk transfers.

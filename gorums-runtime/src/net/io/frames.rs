@@ -8,12 +8,15 @@ const HEADER_BYTES: usize = 9;
 
 // Frame types.
 const HEADERS: u8 = 1;
+pub(super) const SETTINGS: u8 = 4;
 const PING: u8 = 6;
 const GOAWAY: u8 = 7;
 const CONTINUATION: u8 = 9;
+/// A type that every peer must ignore (RFC 9113, section 5.5).
+pub(super) const UNASSIGNED: u8 = 0x2a;
 
 // Frame flags.
-const ACK: u8 = 1;
+pub(super) const ACK: u8 = 1;
 const END_HEADERS: u8 = 4;
 
 /// A parser of frame headers, for the events that h2 0.4 and hyper 1 do not report.
@@ -28,6 +31,8 @@ pub(super) struct FrameScanner {
     allows_any_frame: bool,
     pub(super) pings: u64,
     pub(super) ping_acks: u64,
+    pub(super) settings: u64,
+    pub(super) settings_acks: u64,
     pub(super) has_goaway: bool,
 }
 
@@ -43,6 +48,11 @@ impl FrameScanner {
     /// Returns whether a frame can be inserted at the current position.
     pub(super) fn can_insert(&self) -> bool {
         self.allows_any_frame && self.filled == 0 && self.remaining == 0
+    }
+
+    /// Returns whether the next byte is the type of a frame without a payload.
+    pub(super) fn is_at_type_of_empty_frame(&self) -> bool {
+        self.header[..self.filled] == [0; 3]
     }
 
     #[inline]
@@ -74,6 +84,8 @@ impl FrameScanner {
             HEADERS | CONTINUATION => self.allows_any_frame = flags & END_HEADERS != 0,
             PING if flags & ACK == 0 => self.pings += 1,
             PING => self.ping_acks += 1,
+            SETTINGS if flags & ACK == 0 => self.settings += 1,
+            SETTINGS => self.settings_acks += 1,
             GOAWAY => self.has_goaway = true,
             _ => {}
         }

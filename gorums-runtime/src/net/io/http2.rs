@@ -2,7 +2,9 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::task::coop::has_budget_remaining;
@@ -10,10 +12,12 @@ use tokio::task::coop::has_budget_remaining;
 use super::coop::{IoBudget, ReadShare};
 use super::frames::FrameScanner;
 use super::keepalive::{Heartbeat, KeepAlive, Watchdog};
+use super::silence::Probe;
 use super::{BoxedConnection, Connection};
 use crate::rpc::Side;
+use crate::util::Flag;
 
-/// A connection that charges its bytes to an I/O budget, detects GOAWAY frames and enforces the keepalive timeout.
+/// A connection that charges its bytes to an I/O budget, detects GOAWAY frames and enforces the keepalive timeouts.
 pub(crate) struct Http2Io {
     connection: BoxedConnection,
     budget: IoBudget,
@@ -23,6 +27,7 @@ pub(crate) struct Http2Io {
     /// Whether the last write, and the last flush, found the socket's buffer full. They differ with TLS, which buffers.
     is_blocked: [bool; 2],
     watchdog: Option<Watchdog>,
+    probe: Option<Probe>,
     heartbeat: Heartbeat,
 }
 
@@ -51,8 +56,14 @@ impl Http2Io {
             output,
             is_blocked: [false; 2],
             watchdog: keep_alive.map(Watchdog::new),
+            probe: None,
             heartbeat: Heartbeat::default(),
         }
+    }
+
+    /// Fails the connection, and sets `has_failed`, once the peer has been silent for three intervals.
+    pub(crate) fn detect_silence(&mut self, interval: Duration, has_failed: Arc<Flag>) {
+        self.probe = Some(Probe::new(interval, has_failed));
     }
 
     pub(crate) fn budget(&self) -> &IoBudget {
@@ -72,6 +83,9 @@ impl Http2Io {
         if let Some(watchdog) = &mut self.watchdog {
             watchdog.record_progress();
         }
+        if let Some(probe) = &mut self.probe {
+            probe.record_progress();
+        }
     }
 
     /// Fails if the peer has not responded in time. A blocked write counts as a ping, since no ping can get past it.
@@ -82,6 +96,16 @@ impl Http2Io {
             Some(watchdog) if is_waiting => watchdog.check(cx),
             _ => Ok(()),
         }
+    }
+
+    /// Runs all timeouts, because an operation has to wait for the peer.
+    #[inline]
+    fn wait<T>(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<T>> {
+        self.check_alive(cx)?;
+        if let Some(probe) = &mut self.probe {
+            probe.check(cx)?;
+        }
+        Poll::Pending
     }
 
     /// Polls a write or a flush, after any unfinished heartbeat.
@@ -106,8 +130,7 @@ impl Http2Io {
         }
         // Without budget, the operation merely yielded.
         self.is_blocked[kind as usize] |= has_budget_remaining();
-        self.check_alive(cx)?;
-        Poll::Pending
+        self.wait(cx)
     }
 }
 
@@ -123,12 +146,14 @@ impl AsyncRead for Http2Io {
         let before = buffer.filled().len();
         if this.connection.as_mut().poll_read(cx, buffer)?.is_pending() {
             this.read_share.reset();
-            this.check_alive(cx)?;
-            return Poll::Pending;
+            return this.wait(cx);
         }
-        let bytes = &buffer.filled()[before..];
+        let bytes = &mut buffer.filled_mut()[before..];
         this.read_share.charge(&this.budget, cx, bytes.len());
-        this.input.scan(bytes);
+        match &mut this.probe {
+            Some(probe) => probe.scan(&mut this.input, bytes),
+            None => this.input.scan(bytes),
+        }
         // An unsolicited acknowledgement must not answer a later ping.
         this.input.ping_acks = this.input.ping_acks.min(this.output.pings);
         this.heartbeat.record_read(bytes.len());
@@ -177,7 +202,10 @@ impl AsyncWrite for Http2Io {
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         // h2 0.4 flushes after every round of reads, even if it has written nothing.
         if self.output.can_insert() {
-            self.heartbeat.start_if_due();
+            let this = &mut *self;
+            let is_h2_waiting = this.output.settings > this.input.settings_acks;
+            let probe = || this.probe.as_mut()?.next_frame(is_h2_waiting);
+            this.heartbeat.start_if_due(probe);
         }
         self.poll_output(cx, Output::Flush, |io, cx| io.poll_flush(cx))
     }

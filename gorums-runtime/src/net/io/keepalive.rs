@@ -12,6 +12,7 @@ use futures::FutureExt;
 use tokio::time::Instant;
 
 use super::BoxedConnection;
+use super::frames::UNASSIGNED;
 use crate::rpc::{Deadline, DeadlineTimer};
 
 /// The settings for HTTP/2 keepalive pings, which are also sent on idle connections.
@@ -77,9 +78,8 @@ impl Watchdog {
     }
 }
 
-/// An empty frame of an unassigned type, which every peer must ignore (RFC 9113, section 5.5). A PING would count
-/// against the ping limit of gRPC servers.
-const HEARTBEAT_FRAME: &[u8] = &[0, 0, 0, 0x2a, 0, 0, 0, 0, 0];
+/// An empty frame that the peer ignores. A PING would count against the ping limit of gRPC servers.
+const HEARTBEAT_FRAME: &[u8] = &[0, 0, 0, UNASSIGNED, 0, 0, 0, 0, 0];
 
 /// A heartbeat is due when this much has arrived without any write, and data still arrives after [`HEARTBEAT_DELAY`].
 const HEARTBEAT_AFTER_BYTES: usize = 4096;
@@ -112,11 +112,13 @@ impl Heartbeat {
         (self.received, self.since, self.is_due) = (0, None, false);
     }
 
-    /// Starts a frame if one is due. The output must be at a frame boundary.
+    /// Starts the frame that `other` returns, or else a heartbeat if one is due. The output must be at a frame boundary.
     #[inline]
-    pub(super) fn start_if_due(&mut self) {
-        if self.is_due && self.unsent.is_empty() {
-            self.unsent = HEARTBEAT_FRAME;
+    pub(super) fn start_if_due(&mut self, other: impl FnOnce() -> Option<&'static [u8]>) {
+        if self.unsent.is_empty()
+            && let Some(frame) = other().or(self.is_due.then_some(HEARTBEAT_FRAME))
+        {
+            self.unsent = frame;
             self.record_write();
         }
     }

@@ -5,12 +5,14 @@ mod frames;
 mod http2;
 mod keepalive;
 mod settings;
+mod silence;
 
 pub(crate) use coop::{BulkTransfer, IoBudget, mark_bulk};
 pub(crate) use frames::PREFACE;
 pub(crate) use http2::Http2Io;
 pub(crate) use keepalive::KeepAlive;
 pub(crate) use settings::{MAX_FRAME_BYTES, Window};
+pub(crate) use silence::SilenceTimer;
 
 use std::io;
 use std::pin::Pin;

@@ -1,0 +1,4 @@
+//! Connections to hosts that go silent or hang up, on simulated links.
+
+mod fixture;
+mod silence;
