@@ -140,3 +140,26 @@ async fn lanes_follow_a_moved_node_and_close_with_it() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn silent_lane_does_not_close_other_connections() {
+    for (silent, sends_id) in [(0, false), (1, false), (0, true), (1, true)] {
+        let cluster = Cluster::start(0);
+        let (connections, mut builder) = Connections::to(Server::new(cluster.router(1)));
+        if sends_id {
+            builder = builder.serve(cluster.router(2));
+        }
+        let (_manager, node) = connect(builder).await;
+        let lanes = [node.clone(), node.with_options(bulk())];
+        for lane in &lanes {
+            lane.call(request(1)).await.expect("a reply");
+        }
+        let healthy = lanes[1 - silent].call(wish(2, Wish::Wait)).start();
+        connections.all()[silent].reversed().set_paused(true);
+        sleep(20 * SECOND).await;
+        cluster.gate.open();
+        healthy.await.expect("its connection is healthy");
+        lanes[silent].call(request(3)).await.expect("redialled");
+        assert_eq!(connections.all().len(), 3);
+    }
+}

@@ -239,6 +239,7 @@ impl Driver {
         let OpenedStream {
             messages,
             keepalive,
+            connection,
             server,
             is_extended,
             may_be_followed,
@@ -271,6 +272,7 @@ impl Driver {
             stream,
             messages,
             keepalive,
+            connection,
             server,
             opened,
             reverse,

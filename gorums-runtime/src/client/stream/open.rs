@@ -20,7 +20,7 @@ use super::reconnect::{BackoffAction, StreamEnd, broken};
 use super::shared_state::SharedState;
 use crate::client::node_state::DISCONNECTED;
 use crate::client::options::MessageOptions;
-use crate::net::channel::{Channels, send};
+use crate::net::channel::{Channels, ConnectionHandle, send};
 use crate::rpc::{Deadline, MessageSize, ServerId, status};
 use crate::util::Mutex;
 use crate::wire::{
@@ -42,14 +42,15 @@ pub(super) struct Opener {
     lane_of: Option<ClientId>,
     /// Whether the node announced support for lanes on the latest stream.
     supports_lanes: AtomicBool,
-    /// The idle timeout negotiated on the latest stream.
-    idle_timeout: Mutex<Option<Duration>>,
+    /// The idle timeout negotiated on the latest stream of any lane.
+    idle_timeout: Arc<Mutex<Option<Duration>>>,
 }
 
 /// A stream that the node has accepted.
 pub(super) struct OpenedStream {
     pub(super) messages: MessageReader,
     pub(super) keepalive: KeepaliveMonitor,
+    pub(super) connection: ConnectionHandle,
     pub(super) server: Option<ServerId>,
     /// Whether the node supports the extensions of the protocol.
     pub(super) is_extended: bool,
@@ -70,7 +71,7 @@ impl Opener {
             client: ClientId::random(),
             lane_of: None,
             supports_lanes: AtomicBool::new(false),
-            idle_timeout: Mutex::default(),
+            idle_timeout: Arc::default(),
         }
     }
 
@@ -79,6 +80,7 @@ impl Opener {
     pub(super) fn new_lane(&self, channels: Channels, is_linked: bool) -> Self {
         Self {
             lane_of: self.client.clone().filter(|_| is_linked),
+            idle_timeout: Arc::clone(&self.idle_timeout),
             ..Self::new(channels, None, Arc::clone(&self.options))
         }
     }
@@ -109,7 +111,7 @@ impl Opener {
     ) -> Result<OpenedStream, StreamEnd> {
         let fails = |status| StreamEnd::new(status, BackoffAction::Increase);
         if let Some(reverse_stream) = &self.reverse_stream {
-            return reverse_stream.open(body).map_err(fails);
+            return reverse_stream.open(body, &self.channels).map_err(fails);
         }
         let headers = self.headers(stream);
         let path = if self.lane_of.is_some() {
@@ -163,6 +165,8 @@ impl Opener {
             )
             .with_decompressor(self.decompressor()),
             keepalive,
+            // A lane opens one stream at a time, so the latest connection carries this one.
+            connection: self.channels.connection(),
             server,
             is_extended: head.headers.contains_key(EXTENSIONS),
             may_be_followed: head.headers.contains_key(FOLLOWS),
@@ -234,7 +238,7 @@ impl Opener {
             return Ok(opened.await);
         };
         tokio::time::timeout(timeout, opened).await.map_err(|_| {
-            self.channels.abort();
+            self.channels.connection().abort();
             Status::unavailable(format!("the node did not open a stream within {timeout:?}"))
         })
     }
@@ -284,7 +288,11 @@ impl ReverseStream {
     /// # Errors
     ///
     /// Fails if the client's stream has ended.
-    pub(super) fn open(&self, body: QueueBody<SharedState>) -> Result<OpenedStream, Status> {
+    pub(super) fn open(
+        &self,
+        body: QueueBody<SharedState>,
+        channels: &Channels,
+    ) -> Result<OpenedStream, Status> {
         let requests = &mut *self.requests.lock();
         let sender = requests.take().ok_or_else(Self::gone)?;
         sender.send(Box::new(body)).map_err(|_| Self::gone())?;
@@ -292,6 +300,7 @@ impl ReverseStream {
         Ok(OpenedStream {
             messages: MessageReader::new(Body::new(until_gone), 0),
             keepalive: KeepaliveMonitor::negotiated(&HeaderMap::new()),
+            connection: channels.connection(),
             is_extended: self.is_extended,
             may_be_followed: false,
             server: None,

@@ -13,6 +13,7 @@ use super::keepalive::KeepaliveMonitor;
 use super::reconnect::StreamEnd;
 use super::reverse::ReverseCalls;
 use super::state::Arrival;
+use crate::net::channel::ConnectionHandle;
 use crate::rpc::ServerId;
 use crate::wire::{
     CANCEL, FROM_SERVER, MessageHeader, MessageReader, MethodName, Received, RpcStatus,
@@ -33,6 +34,7 @@ pub(super) struct Reader<'a> {
     pub(super) stream: StreamNumber,
     pub(super) messages: MessageReader,
     pub(super) keepalive: KeepaliveMonitor,
+    pub(super) connection: ConnectionHandle,
     pub(super) server: Option<ServerId>,
     /// When the stream started sending requests.
     pub(super) opened: Instant,
@@ -63,7 +65,7 @@ impl Reader<'_> {
             let more = poll_fn(|cx| match messages.poll_more(cx) {
                 Poll::Pending => keepalive.poll(messages.received_at(), cx).map(|status| {
                     // Another stream on this connection would be just as silent.
-                    self.driver.opener.channels.abort();
+                    self.connection.abort();
                     Err(status)
                 }),
                 more => more,

@@ -9,7 +9,7 @@ pub(crate) use sanitize::sanitize_response;
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use futures::FutureExt;
 use http::HeaderValue;
@@ -24,7 +24,7 @@ use self::h2_client::{H2Client, MAX_RESET_STREAMS};
 use crate::net::dial::{ConnectionOptions, PrefacedIo, Reconnector};
 use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::{Address, Deadline, ExpectedPeer, NodeAddress, ServerId, Transport, status};
-use crate::util::{MAX_TIMER, Mutex, RwLock, Tasks, debug_fields};
+use crate::util::{Flag, MAX_TIMER, Mutex, RwLock, Tasks, debug_fields};
 
 /// The channels to one node. Clones share them, even after the node's address changes.
 #[derive(Clone, Debug)]
@@ -63,12 +63,12 @@ impl Channels {
     }
 
     /// Returns channels to the same address with connections of their own. The back-off and the
-    /// server's identity stay shared, and aborting either side closes the connections of both.
+    /// server's identity stay shared.
     pub(crate) fn fork(&self) -> Self {
         let parent = self.target();
         let endpoint = Endpoint {
             h2_client: parent.endpoint.h2_client.as_ref().map(H2Client::fork),
-            on_goaway: watch::Sender::new(()),
+            main: Arc::default(),
             ..parent.endpoint.clone()
         };
         let target = Target {
@@ -194,10 +194,39 @@ impl Channels {
         Ok(server)
     }
 
-    /// Aborts the connections to an unresponsive node. The next request reconnects.
-    pub(crate) fn abort(&self) {
-        self.target().endpoint.attempts.abort();
+    /// Returns a handle to the latest connection of the main channel.
+    pub(crate) fn connection(&self) -> ConnectionHandle {
+        let endpoint = &self.target().endpoint;
+        ConnectionHandle {
+            attempts: endpoint.attempts.clone(),
+            abort: endpoint.main.abort.lock().clone(),
+        }
     }
+}
+
+/// A handle that can abort one connection.
+#[derive(Debug)]
+pub(crate) struct ConnectionHandle {
+    attempts: Reconnector,
+    abort: Weak<Flag>,
+}
+
+impl ConnectionHandle {
+    /// Aborts the connection, because the node does not respond on it. The next request reconnects.
+    pub(crate) fn abort(&self) {
+        if let Some(abort) = self.abort.upgrade() {
+            self.attempts.abort_one(&abort);
+        }
+    }
+}
+
+/// The facts about the main channel's connections that tonic does not report.
+#[derive(Debug, Default)]
+struct MainConnection {
+    /// Notified of each GOAWAY.
+    on_goaway: watch::Sender<()>,
+    /// The abort signal of the latest connection.
+    abort: Mutex<Weak<Flag>>,
 }
 
 /// The address and settings from which a node's channels are created.
@@ -210,8 +239,7 @@ pub(crate) struct Endpoint {
     /// The faster client for unary calls, if the options allow it.
     h2_client: Option<H2Client>,
     expected_peer: ExpectedPeer,
-    /// Notified of each GOAWAY, except on the bulk channel.
-    on_goaway: watch::Sender<()>,
+    main: Arc<MainConnection>,
 }
 
 impl Endpoint {
@@ -254,7 +282,7 @@ impl Endpoint {
                 .then(|| options.window(Transport::Grpc)),
             h2_client,
             expected_peer: options.expected_peer(address.id),
-            on_goaway: watch::Sender::new(()),
+            main: Arc::default(),
         })
     }
 
@@ -266,7 +294,7 @@ impl Endpoint {
         }
         let channel = self
             .endpoint
-            .connect_with_connector(self.service(Some(self.on_goaway.clone())))
+            .connect_with_connector(self.service(Some(Arc::clone(&self.main))))
             .await;
         let channel = channel.map_err(|error| status::unavailable(error.into()))?;
         Ok(self.channels(channel))
@@ -280,7 +308,7 @@ impl Endpoint {
     /// Returns a channel that connects when it is first used.
     fn channel_lazy(&self) -> Channel {
         self.endpoint
-            .connect_with_connector_lazy(self.service(Some(self.on_goaway.clone())))
+            .connect_with_connector_lazy(self.service(Some(Arc::clone(&self.main))))
     }
 
     /// Returns a channel for bulk transfers that connects on first use.
@@ -298,7 +326,7 @@ impl Endpoint {
 
     /// Returns a future that completes at the next GOAWAY.
     fn goaway(&self) -> impl Future<Output = ()> + Send + use<> {
-        let mut on_goaway = self.on_goaway.subscribe();
+        let mut on_goaway = self.main.on_goaway.subscribe();
         async move {
             if on_goaway.changed().await.is_err() {
                 // There will be no more connections.
@@ -307,16 +335,18 @@ impl Endpoint {
         }
     }
 
-    /// Returns a connector for tonic that reports GOAWAY to `on_goaway`. With `None`, its connections are for bulk
-    /// transfers.
-    fn service(&self, on_goaway: Option<watch::Sender<()>>) -> impl ConnectService {
+    /// Returns a connector for tonic that reports to `main`. With `None`, its connections are for bulk transfers.
+    fn service(&self, main: Option<Arc<MainConnection>>) -> impl ConnectService {
         let attempts = self.attempts.clone();
         tower::service_fn(move |_: http::Uri| {
-            let (attempts, on_goaway) = (attempts.clone(), on_goaway.clone());
+            let (attempts, main) = (attempts.clone(), main.clone());
             async move {
                 let connection = attempts.connect().await?;
-                Ok(TokioIo::new(match on_goaway {
-                    Some(on_goaway) => connection.notify_goaway(on_goaway),
+                Ok(TokioIo::new(match main {
+                    Some(main) => {
+                        *main.abort.lock() = Arc::downgrade(connection.abort_signal());
+                        connection.notify_goaway(main.on_goaway.clone())
+                    }
                     None => connection.for_bulk(),
                 }))
             }

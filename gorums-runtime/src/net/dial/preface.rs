@@ -110,7 +110,7 @@ impl PrefacedIo {
     }
 
     /// Returns the signal that aborts the connection.
-    pub(super) fn abort_signal(&self) -> &Arc<Flag> {
+    pub(crate) fn abort_signal(&self) -> &Arc<Flag> {
         &self.abort
     }
 

@@ -145,6 +145,12 @@ impl Reconnector {
         }
     }
 
+    /// Aborts the connection with this signal. The next attempt prefers another of the node's IP addresses.
+    pub(crate) fn abort_one(&self, signal: &Flag) {
+        self.0.dial.demote_last_address();
+        signal.set();
+    }
+
     /// Resolves the node's name, and aborts the connections to addresses that it no longer has. Returns `true` if that
     /// leaves no connection.
     pub(crate) async fn abort_stale(&self) -> bool {
