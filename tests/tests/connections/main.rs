@@ -1,4 +1,5 @@
 //! Connections to hosts that go silent or hang up, on simulated links.
 
 mod fixture;
+mod hang_up;
 mod silence;

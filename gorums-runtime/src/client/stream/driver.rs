@@ -37,6 +37,9 @@ use crate::wire::{
 /// The time after which a stream without response headers counts as connected.
 const ASSUME_ACCEPTED_AFTER: Duration = Duration::from_millis(250);
 
+/// The minimum time between two streams that follow a GOAWAY. The old stream carries the calls meanwhile.
+const MIN_DRAIN_INTERVAL: Duration = Duration::from_millis(50);
+
 /// Opens the streams to one node, delivers their replies, and fails their calls when they break.
 pub(super) struct Driver {
     pub(super) info: Arc<NodeInfo>,
@@ -52,6 +55,8 @@ pub(super) struct Driver {
     /// Whether this is the default lane, which determines the node's connectivity.
     is_default_lane: bool,
     pub(super) fallback: Option<Fallback>,
+    /// The earliest time at which the next stream may start to drain.
+    next_drain: Mutex<Option<Instant>>,
     /// Notified when a stream has ended.
     ended: Notify,
     /// Notified when a draining stream has ended.
@@ -100,6 +105,7 @@ impl Driver {
             blocked: BlockedNotice::default(),
             rejections: Rejections::default(),
             earlier: Notify::new(),
+            next_drain: Mutex::default(),
             ended: Notify::new(),
             drained: Notify::new(),
             moved: Notify::new(),
@@ -309,6 +315,12 @@ impl Driver {
         let driver = Arc::clone(self);
         AbortOnDrop::new(self.info.tasks.spawn(async move {
             goaway.await;
+            // A node that retires each connection at once must not cause a tight loop.
+            let earliest = *driver.next_drain.lock();
+            if let Some(earliest) = earliest.filter(|at| *at > Instant::now()) {
+                tokio::time::sleep_until(earliest).await;
+            }
+            *driver.next_drain.lock() = Some(Instant::now() + MIN_DRAIN_INTERVAL);
             let next = driver.call_ids.streams().next();
             let needs_open = driver.state.lock().start_drain(stream, next);
             driver.open_if(needs_open);
@@ -335,15 +347,16 @@ impl Driver {
     }
 
     /// Delivers a message to its call, or records it if no call is waiting. Adds the caller's waker
-    /// to `woken`.
+    /// to `woken`. Returns `true` if the message answers a request.
     #[inline]
     pub(super) fn deliver(
         &self,
         message: &StreamMessage<'_>,
         arrival: &Arrival,
         woken: &mut Vec<Waker>,
-    ) {
+    ) -> bool {
         let answer = self.state.lock().answer(message, arrival, woken);
+        let is_reply = !matches!(answer, Answer::Unexpected);
         match answer {
             Answer::Only(request) => {
                 if let Some(latency) = request.answer(message, arrival, woken) {
@@ -354,6 +367,7 @@ impl Driver {
             Answer::Late(request) => self.observe_late(&request, message, arrival),
             Answer::Unexpected => self.observe_unexpected(message, arrival),
         }
+        is_reply
     }
 
     /// Records the outcome of a straggler.

@@ -40,7 +40,7 @@ pub(super) struct Reader<'a> {
     pub(super) opened: Instant,
     /// The node's reverse calls, if this client accepts them.
     pub(super) reverse: Option<Arc<ReverseCalls>>,
-    /// Whether a message has arrived.
+    /// Whether a request was answered. A node can send other messages at will, so they do not reset the back-off.
     pub(super) replied: bool,
     /// The calls to wake.
     pub(super) woken: Vec<Waker>,
@@ -116,7 +116,6 @@ impl Reader<'_> {
                 handle_invalid(driver, *stream, received, reverse.is_some(), &arrival);
                 continue;
             };
-            *replied = true;
             if let Some(reverse) = reverse
                 && is_reverse_call(&message)
             {
@@ -127,7 +126,7 @@ impl Reader<'_> {
                 }
                 continue;
             }
-            driver.deliver(&message, &arrival, woken);
+            *replied |= driver.deliver(&message, &arrival, woken);
             arrival.is_measured = measures_each;
             if woken.len() == MAX_DEFERRED_WAKES {
                 woken.drain(..).for_each(Waker::wake);
