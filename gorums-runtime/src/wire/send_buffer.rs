@@ -291,6 +291,15 @@ impl SendBuffer {
         self.numbers.iter().copied().flatten()
     }
 
+    /// Removes all messages, and returns those of calls that are not cancelled.
+    pub(super) fn take_calls(&mut self) -> Vec<(GrpcFrame, CallNumber, Option<SendNotifier>)> {
+        let mut all = std::mem::replace(self, Self::new());
+        std::iter::from_fn(|| all.pop())
+            .filter(|it| !it.is_cancelled)
+            .filter_map(|it| Some((GrpcFrame::Large(it.bytes), it.number?, it.notifier)))
+            .collect()
+    }
+
     /// Removes all messages and returns their notifiers.
     pub(super) fn clear(&mut self) -> Vec<SendNotifier> {
         let all = std::mem::replace(self, Self::new());

@@ -343,6 +343,15 @@ impl QueueState {
         notifiers
     }
 
+    /// Switches to the stream `next`, and returns the queued messages of all calls that are not cancelled.
+    pub(crate) fn take_unsent(
+        &mut self,
+        next: StreamNumber,
+    ) -> Vec<(GrpcFrame, CallNumber, Option<SendNotifier>)> {
+        self.switch_stream(next);
+        self.buffer.take_calls()
+    }
+
     /// Returns whether a message of `bytes` fits, purging cancelled messages if necessary.
     #[inline]
     pub(crate) fn ensure_capacity(&mut self, capacity: Capacity, bytes: usize) -> bool {

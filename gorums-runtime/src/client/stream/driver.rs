@@ -26,7 +26,7 @@ use crate::client::options::StragglerPolicy;
 use crate::net::channel::Channels;
 use crate::net::dial::Backoff;
 use crate::observe::telemetry;
-use crate::rpc::status::bounded;
+use crate::rpc::status::{bounded, could_not_connect};
 use crate::rpc::{Deadline, NodeId, claimed_id};
 use crate::util::{Mutex, PollOnWake};
 use crate::wire::{
@@ -55,6 +55,8 @@ pub(super) struct Driver {
     /// Whether this is the default lane, which determines the node's connectivity.
     is_default_lane: bool,
     pub(super) fallback: Option<Fallback>,
+    /// The latest stream whose end left no message behind.
+    pub(super) emptied: Mutex<Option<StreamNumber>>,
     /// The earliest time at which the next stream may start to drain.
     next_drain: Mutex<Option<Instant>>,
     /// Notified when a stream has ended.
@@ -70,9 +72,9 @@ pub(super) struct Driver {
 /// A named lane's access to the stream of the default lane.
 pub(super) struct Fallback {
     pub(super) default: Arc<Driver>,
-    /// Whether the lane has sent messages on the default stream since its last barrier. Locked while
-    /// sending, so that a barrier cannot overtake one of them.
-    pub(super) needs_barrier: Mutex<bool>,
+    /// The latest default stream that may carry messages of the lane. Locked while a message is
+    /// sent, cancelled or moved, so that these do not overlap.
+    pub(super) last_used: Mutex<Option<StreamNumber>>,
 }
 
 impl Driver {
@@ -105,6 +107,7 @@ impl Driver {
             blocked: BlockedNotice::default(),
             rejections: Rejections::default(),
             earlier: Notify::new(),
+            emptied: Mutex::default(),
             next_drain: Mutex::default(),
             ended: Notify::new(),
             drained: Notify::new(),
@@ -191,6 +194,12 @@ impl Driver {
     #[inline]
     pub(super) fn detach(self: &Arc<Self>, number: CallNumber, deadline: Deadline) {
         let timer = self.state.lock().detach(number, deadline);
+        self.update_timer(timer);
+    }
+
+    /// Applies a change to the stragglers' expiry timer.
+    #[inline]
+    pub(super) fn update_timer(self: &Arc<Self>, timer: TimerChange) {
         match timer {
             TimerChange::Same => {}
             TimerChange::Earlier => self.earlier.notify_one(),
@@ -223,17 +232,17 @@ impl Driver {
 
     /// Opens `stream`, and delivers the messages on it until it ends.
     async fn run(self: &Arc<Self>, stream: StreamNumber) -> StreamEnd {
-        if let Some(fallback) = &self.fallback
-            && let Err(end) = fallback.leave().await
-        {
-            return end;
-        }
         let follows = self.state.lock().has_draining();
         let goaway = self.opener.channels.goaway();
         let start = Instant::now();
         let body = QueueBody::new(Arc::clone(&self.state), stream);
         let (mut reverse, replies) = self.reverse_calls().unzip();
-        let mut opening = pin!(self.opener.open(body, replies, stream, follows));
+        let mut opening = pin!(async {
+            match &self.fallback {
+                Some(fallback) => fallback.open(self, body, stream, follows).await,
+                None => self.opener.open(body, replies, stream, follows, None).await,
+            }
+        });
         let (opened, is_recorded) = tokio::select! {
             biased;
             opened = &mut opening => (opened, false),
@@ -251,12 +260,7 @@ impl Driver {
             may_be_followed,
         } = match opened {
             Ok(opened) => opened,
-            Err(end) => {
-                return match &self.fallback {
-                    Some(fallback) => fallback.check_support(end),
-                    None => end,
-                };
-            }
+            Err(end) => return end,
         };
         if let Some(reverse) = &mut reverse {
             reverse.set_extended(is_extended);
@@ -406,7 +410,10 @@ impl Driver {
     /// Fails the calls on `stream`, which has ended. Messages enqueued from now on are for the next stream.
     fn fail_stream(self: &Arc<Self>, end: &StreamEnd, stream: StreamNumber) {
         // The end of a draining stream does not affect back-off or connectivity.
-        let is_current = self.state.lock().queue().stream() == stream;
+        let (is_current, had_draining) = {
+            let state = self.state.lock();
+            (state.queue().stream() == stream, state.has_draining())
+        };
         if is_current {
             let is_reported = self.failures.record(end);
             let reason = bounded(self.info.explain(end.status.clone()));
@@ -441,6 +448,14 @@ impl Driver {
         }
         self.open_if(needs_open);
         if is_current {
+            if !needs_open.0 && !had_draining {
+                let mut emptied = self.emptied.lock();
+                *emptied = emptied.max(Some(stream));
+            }
+            // Not during the back-off, or each call would try a lane again.
+            if !matches!(end.action, BackoffAction::None) || could_not_connect(&end.status) {
+                self.opener.recheck_lane_support();
+            }
             self.ended.notify_one();
         } else {
             self.drained.notify_waiters();

@@ -1,53 +1,145 @@
-//! Lets a named lane use the default stream while the server is not known to support lanes.
+//! Lets a named lane use the default stream if the server does not support lanes.
 //!
 //! This concerns only clients that send a node id, because older servers and Go servers allow
 //! them a single stream. The lanes of other clients look like separate clients to any server.
+//!
+//! While support is unknown, the lane keeps its messages in its own queue. On the default stream,
+//! they could be behind any amount of work by the time that the answer arrives.
 
-use std::mem;
 use std::sync::Arc;
+use std::time::Duration;
 
+use tokio::sync::oneshot;
+use tokio::time::timeout;
 use tonic::{Code, Status};
 
 use super::driver::{Driver, Fallback};
+use super::open::{LaneSupport, OpenedStream};
 use super::reconnect::{BackoffAction, StreamEnd};
+use super::shared_state::SharedState;
 use crate::util::Mutex;
+use crate::wire::{QueueBody, StreamNumber};
+
+/// How long an accepted lane waits for the response headers of the default stream.
+const MAX_DEFAULT_STREAM_WAIT: Duration = Duration::from_secs(1);
 
 impl Fallback {
     pub(super) fn new(default: Arc<Driver>) -> Self {
         Self {
             default,
-            needs_barrier: Mutex::new(false),
+            last_used: Mutex::default(),
         }
     }
 
     /// Runs `send` with the driver that carries the lane's messages now.
     pub(super) fn route<T>(&self, lane: &Arc<Driver>, send: impl FnOnce(&Arc<Driver>) -> T) -> T {
-        let mut needs_barrier = self.needs_barrier.lock();
-        if self.default.opener.supports_lanes() {
+        let mut last_used = self.last_used.lock();
+        if self.support() != LaneSupport::No || lane.state.lock().is_started() {
             return send(lane);
         }
-        *needs_barrier = true;
-        send(&self.default)
+        let sent = send(&self.default);
+        *last_used = Some(self.default.state.lock().queue().stream());
+        sent
+    }
+
+    fn support(&self) -> LaneSupport {
+        *self.default.opener.lanes.borrow()
+    }
+
+    /// Opens the lane's own stream. If the server does not support that, moves the lane's messages
+    /// to the default stream.
+    pub(super) async fn open(
+        &self,
+        lane: &Driver,
+        body: QueueBody<SharedState>,
+        stream: StreamNumber,
+        follows: bool,
+    ) -> Result<OpenedStream, StreamEnd> {
+        self.barrier().await?;
+        let mut support = self.default.opener.lanes.subscribe();
+        if *support.borrow() == LaneSupport::Yes {
+            let opened = lane.opener.open(body, None, stream, follows, None).await;
+            return opened.map_err(|end| self.check_support(end));
+        }
+        let mut default_outcome = support.clone();
+        let needs_open = self.default.state.lock().begin();
+        if let Some(needs_open) = needs_open {
+            self.default.open_if(needs_open);
+        }
+        // Go servers answer the default stream only with a reply, but reject the lane at once.
+        let (release, held) = oneshot::channel();
+        let opening = async {
+            let opened = lane.opener.open(body, None, stream, follows, Some(held));
+            let opened = opened.await?;
+            // The lane's handlers find their caller through the default stream.
+            let _ = timeout(MAX_DEFAULT_STREAM_WAIT, default_outcome.changed()).await;
+            Ok::<_, StreamEnd>(opened)
+        };
+        let opened = tokio::select! {
+            biased;
+            _ = support.wait_for(|it| *it == LaneSupport::No) => None,
+            opened = opening => Some(opened),
+        };
+        match opened {
+            Some(Ok(opened)) => {
+                // Fails if the stream has already ended.
+                let _ = release.send(());
+                Ok(opened)
+            }
+            Some(Err(end)) if !self.rules_out_lanes(&end.status) => Err(end),
+            _ => Err(self.hand_over(lane)),
+        }
+    }
+
+    /// Returns `true` if the failure to open a lane means that lanes are not supported.
+    fn rules_out_lanes(&self, status: &Status) -> bool {
+        match status.code() {
+            Code::Unimplemented => true,
+            Code::Unavailable => false,
+            // A proxy in front of an old server may allow only the default stream's path.
+            _ => self.support() != LaneSupport::Yes,
+        }
+    }
+
+    /// Moves the lane's messages, none of which was sent, to the default stream.
+    fn hand_over(&self, lane: &Driver) -> StreamEnd {
+        let default = &self.default;
+        let mut last_used = self.last_used.lock();
+        default.opener.lanes.send_replace(LaneSupport::No);
+        lane.opener.channels.disconnect();
+        let unsent = lane
+            .state
+            .lock()
+            .take_unsent(lane.call_ids.streams().next());
+        for message in unsent {
+            let (needs_open, timer) = default.state.lock().adopt(message);
+            default.open_if(needs_open);
+            default.update_timer(timer);
+        }
+        *last_used = Some(default.state.lock().queue().stream());
+        let status = Status::unavailable("the node does not support lanes");
+        StreamEnd::new(status, BackoffAction::None)
     }
 
     /// Waits until the server has dispatched the lane's messages on the default stream. The lane's own
     /// stream opens only after that, which keeps its calls in order.
-    pub(super) async fn leave(&self) -> Result<(), StreamEnd> {
-        if !mem::take(&mut *self.needs_barrier.lock()) {
+    async fn barrier(&self) -> Result<(), StreamEnd> {
+        // Messages that ended with their stream need no barrier.
+        if *self.last_used.lock() <= *self.default.emptied.lock() {
             return Ok(());
         }
-        self.default.barrier().await.map_err(|status| {
-            *self.needs_barrier.lock() = true;
-            StreamEnd::new(status, BackoffAction::None)
-        })
+        let dispatched = self.default.barrier().await;
+        dispatched.map_err(|status| StreamEnd::new(status, BackoffAction::None))?;
+        *self.last_used.lock() = None;
+        Ok(())
     }
 
     /// Returns to the default stream if `end` shows that the server was replaced by one without lanes.
-    pub(super) fn check_support(&self, end: StreamEnd) -> StreamEnd {
+    fn check_support(&self, end: StreamEnd) -> StreamEnd {
         if end.status.code() != Code::Unimplemented {
             return end;
         }
-        self.default.opener.set_supports_lanes(false);
+        self.default.opener.lanes.send_replace(LaneSupport::No);
         let status = Status::unavailable("the node no longer supports lanes; retry the call");
         StreamEnd::new(status, BackoffAction::None)
     }

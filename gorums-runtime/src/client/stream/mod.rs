@@ -33,7 +33,7 @@ use tonic::Status;
 
 use self::driver::Driver;
 use self::head_of_line::Blocker;
-use self::open::Opener;
+use self::open::{LaneSupport, Opener};
 use self::state::Arrival;
 use crate::client::nested::BlockingCall;
 use crate::client::node_state::NodeInfo;
@@ -59,7 +59,11 @@ impl NodeStream {
     ) -> Self {
         let opener = Opener::new(channels, reverse_stream, Arc::clone(&info.messages));
         let stream = Self(Arc::new(Driver::new(info, opener, call_ids, options)));
-        stream.0.opener.set_supports_lanes(stream.is_to_itself());
+        stream.0.opener.set_lane_support(if stream.is_to_itself() {
+            LaneSupport::Yes
+        } else {
+            LaneSupport::Unknown
+        });
         stream
     }
 
@@ -82,10 +86,16 @@ impl NodeStream {
         }
     }
 
-    /// Returns the drivers that may hold an earlier message.
+    /// Returns the drivers that may hold an earlier message. Messages do not move between them
+    /// while the iterator exists.
     #[inline]
     fn drivers(&self) -> impl Iterator<Item = &Arc<Driver>> {
-        iter::once(&self.0).chain(self.0.fallback.as_ref().map(|it| &it.default))
+        let fallback = self.0.fallback.as_ref();
+        let guard = fallback.map(|it| it.last_used.lock());
+        let drivers = iter::once(&self.0).chain(fallback.map(|it| &it.default));
+        drivers.inspect(move |_| {
+            let _held = &guard;
+        })
     }
 
     /// Delivers a reply that arrived on the reverse stream.
@@ -178,7 +188,12 @@ impl NodeStream {
 
     /// Waits until the node has confirmed all one-way messages, or cannot do so.
     pub(crate) async fn flush(&self) {
+        let had_unconfirmed = self.unconfirmed() > 0;
         self.0.flush().await;
+        // The messages may have moved to the default stream since that was flushed.
+        if let Some(fallback) = self.0.fallback.as_ref().filter(|_| had_unconfirmed) {
+            fallback.default.flush().await;
+        }
     }
 
     /// Returns the number of one-way messages that the node has not confirmed.
@@ -238,6 +253,7 @@ impl NodeStream {
     /// Ends the stream and resets the back-off after the node's address has changed.
     pub(crate) fn reset(&self) {
         self.0.failures.reset();
+        self.0.opener.recheck_lane_support();
         self.0.moved.notify_waiters();
     }
 

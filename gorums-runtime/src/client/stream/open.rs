@@ -2,7 +2,6 @@
 
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -10,6 +9,7 @@ use bytes::Bytes;
 use http::header::{CONTENT_TYPE, TE};
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, Version};
 use http_body::Frame;
+use tokio::sync::{oneshot, watch};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::body::Body;
 use tonic::{Code, Status};
@@ -40,10 +40,18 @@ pub(super) struct Opener {
     client: Option<ClientId>,
     /// The default lane's client id, if this is a named lane of a client that sends a node id.
     lane_of: Option<ClientId>,
-    /// Whether the node announced support for lanes on the latest stream.
-    supports_lanes: AtomicBool,
+    /// Whether the node supports lanes. Also notified when a stream has opened or failed.
+    pub(super) lanes: watch::Sender<LaneSupport>,
     /// The idle timeout negotiated on the latest stream of any lane.
     idle_timeout: Arc<Mutex<Option<Duration>>>,
+}
+
+/// The client's knowledge of a node's support for lanes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LaneSupport {
+    Unknown,
+    Yes,
+    No,
 }
 
 /// A stream that the node has accepted.
@@ -70,7 +78,7 @@ impl Opener {
             options,
             client: ClientId::random(),
             lane_of: None,
-            supports_lanes: AtomicBool::new(false),
+            lanes: watch::Sender::new(LaneSupport::Unknown),
             idle_timeout: Arc::default(),
         }
     }
@@ -89,25 +97,32 @@ impl Opener {
         self.reverse_stream.is_some()
     }
 
-    /// Returns `true` if lanes can be linked to this opener's streams.
-    pub(super) fn supports_lanes(&self) -> bool {
-        self.client.is_some()
-            && !self.options.is_legacy
-            && self.supports_lanes.load(Ordering::Relaxed)
+    /// Records whether the node supports lanes. They also need a client id and the current protocol.
+    pub(super) fn set_lane_support(&self, support: LaneSupport) {
+        let can_link = self.client.is_some() && !self.options.is_legacy;
+        self.lanes
+            .send_replace(if can_link { support } else { LaneSupport::No });
     }
 
-    pub(super) fn set_supports_lanes(&self, supported: bool) {
-        self.supports_lanes.store(supported, Ordering::Relaxed);
+    /// Forgets that the node lacks lanes, because the next stream may reach a newer server.
+    pub(super) fn recheck_lane_support(&self) {
+        let support = *self.lanes.borrow();
+        self.set_lane_support(match support {
+            LaneSupport::Yes => LaneSupport::Yes,
+            _ => LaneSupport::Unknown,
+        });
     }
 
     /// Opens a stream that sends `body`, and `replies` to reverse calls. `follows` tells the server
-    /// that the previous stream is draining and must not be aborted.
+    /// that the previous stream is draining and must not be aborted. With `held`, no message is
+    /// sent until that completes.
     pub(super) async fn open(
         &self,
         body: QueueBody<SharedState>,
         replies: Option<ReverseBody>,
         stream: StreamNumber,
         follows: bool,
+        held: Option<oneshot::Receiver<()>>,
     ) -> Result<OpenedStream, StreamEnd> {
         let fails = |status| StreamEnd::new(status, BackoffAction::Increase);
         if let Some(reverse_stream) = &self.reverse_stream {
@@ -127,7 +142,13 @@ impl Opener {
         ready.map_err(|error| {
             StreamEnd::new(status::unavailable(error.into()), BackoffAction::None)
         })?;
-        let mut request = Request::new(Body::new(body));
+        let mut request = Request::new(match held {
+            Some(held) => Body::new(HeldBody {
+                held: Some(held),
+                body: Body::new(body),
+            }),
+            None => Body::new(body),
+        });
         *request.method_mut() = Method::POST;
         *request.version_mut() = Version::HTTP_2;
         *request.uri_mut() = Uri::from_static(path);
@@ -152,7 +173,11 @@ impl Opener {
         if let Some(status) = status::failure(&head.headers) {
             return Err(self.refused(status));
         }
-        self.set_supports_lanes(head.headers.contains_key(LANES));
+        self.set_lane_support(if head.headers.contains_key(LANES) {
+            LaneSupport::Yes
+        } else {
+            LaneSupport::No
+        });
         if let Some(negotiated) = self.compressor().negotiate(&head.headers) {
             compressor.get_or_init(|| negotiated);
         }
@@ -252,6 +277,30 @@ impl Opener {
             _ => BackoffAction::Increase,
         };
         StreamEnd::new(self.broken(status), action)
+    }
+}
+
+/// A body that starts when `held` completes, and is empty if its sender is dropped.
+struct HeldBody {
+    held: Option<oneshot::Receiver<()>>,
+    body: Body,
+}
+
+impl http_body::Body for HeldBody {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        if let Some(held) = &mut self.held {
+            if ready!(Pin::new(held).poll(cx)).is_err() {
+                self.body = Body::empty();
+            }
+            self.held = None;
+        }
+        Pin::new(&mut self.body).poll_frame(cx)
     }
 }
 

@@ -685,5 +685,6 @@ impl Arrival {
     }
 }
 
+mod hand_over;
 #[cfg(test)]
 mod tests;

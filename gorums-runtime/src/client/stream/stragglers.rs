@@ -70,6 +70,11 @@ impl Stragglers {
             .since
     }
 
+    /// Returns the deadline of each straggler, and possibly of some that have ended.
+    pub(super) fn deadlines(&self) -> impl Iterator<Item = (CallNumber, Deadline)> {
+        self.oldest_first.iter().map(|it| (it.number, it.deadline))
+    }
+
     /// Adds a call that was decided.
     #[inline]
     pub(super) fn begin(&mut self, number: CallNumber, deadline: Deadline) -> TimerChange {

@@ -194,6 +194,17 @@ impl Channels {
         Ok(server)
     }
 
+    /// Lets the main channel's connection close once it is unused. The next request reconnects.
+    pub(crate) fn disconnect(&self) {
+        let mut target = self.0.target.write();
+        *target = Arc::new(Target {
+            channel: target.endpoint.channel_lazy(),
+            bulk: target.bulk.clone(),
+            endpoint: target.endpoint.clone(),
+            server: Arc::clone(&target.server),
+        });
+    }
+
     /// Returns a handle to the latest connection of the main channel.
     pub(crate) fn connection(&self) -> ConnectionHandle {
         let endpoint = &self.target().endpoint;

@@ -1,0 +1,80 @@
+//! Moves the unsent messages of a lane to another lane's stream.
+
+use std::collections::HashMap;
+
+use super::{Cancellations, NeedsOpen, Origin, StreamState, TimerChange, Unacked};
+use crate::rpc::Deadline;
+use crate::wire::{GrpcFrame, StreamNumber};
+
+/// A message that was taken from its stream before it was sent.
+pub(in crate::client::stream) struct Unsent {
+    frame: GrpcFrame,
+    origin: Origin,
+    kind: Kind,
+}
+
+enum Kind {
+    Queued,
+    Straggler(Deadline),
+    Parked,
+}
+
+impl StreamState {
+    /// Returns `true` if the current stream has been opened, or is being opened.
+    pub(in crate::client::stream) fn is_started(&self) -> bool {
+        self.is_started
+    }
+
+    /// Ends the current stream, which must not have sent anything, and returns its messages in order.
+    pub(in crate::client::stream) fn take_unsent(&mut self, next: StreamNumber) -> Vec<Unsent> {
+        let deadlines: HashMap<_, _> = self.stragglers.deadlines().collect();
+        let mut unsent = Vec::new();
+        for (frame, number, notifier) in self.queue.take_unsent(next) {
+            let mut kind = Kind::Queued;
+            let origin = match (notifier, self.requests.remove(&number)) {
+                (Some(notifier), _) => Origin::OneWay(number, notifier),
+                (None, Some(request)) => {
+                    if let Some(deadline) = deadlines.get(&number) {
+                        self.stragglers.end(&self.requests);
+                        kind = Kind::Straggler(*deadline);
+                    }
+                    Origin::Call(number, request)
+                }
+                (None, None) => continue,
+            };
+            unsent.push(Unsent {
+                frame,
+                origin,
+                kind,
+            });
+        }
+        unsent.extend(self.parked.drain(..).map(|(frame, origin)| Unsent {
+            frame,
+            origin,
+            kind: Kind::Parked,
+        }));
+        self.is_started = false;
+        self.cancellations = Cancellations::Unknown(Vec::new());
+        self.unacked = Unacked::default();
+        unsent
+    }
+
+    /// Enqueues a message from another lane. One that was already admitted there may exceed the capacity.
+    pub(in crate::client::stream) fn adopt(&mut self, unsent: Unsent) -> (NeedsOpen, TimerChange) {
+        let Unsent {
+            frame,
+            origin,
+            kind,
+        } = unsent;
+        if let Kind::Parked = kind {
+            return (self.park(frame, origin), TimerChange::Same);
+        }
+        let number = origin.number();
+        let needs_open = self.send(&frame, origin);
+        self.queue.wake();
+        match kind {
+            Kind::Straggler(deadline) => (needs_open, self.detach(number, deadline)),
+            _ => (needs_open, TimerChange::Same),
+        }
+    }
+}
