@@ -9,7 +9,6 @@ use tonic::body::Body;
 use tonic::client::{Grpc, GrpcService};
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Status};
-use tower::ServiceExt;
 
 use crate::client::options::{GROUP, MessageOptions};
 use crate::net::channel::{Channels, send};

@@ -13,7 +13,6 @@ use tokio::sync::{oneshot, watch};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::body::Body;
 use tonic::{Code, Status};
-use tower::ServiceExt;
 
 use super::keepalive::{self, KeepaliveMonitor};
 use super::reconnect::{BackoffAction, StreamEnd, broken};

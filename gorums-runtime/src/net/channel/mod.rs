@@ -3,9 +3,11 @@
 mod h2_client;
 mod retry;
 mod sanitize;
+mod tonic_channel;
 
 pub(crate) use retry::send;
 pub(crate) use sanitize::sanitize_response;
+pub(crate) use tonic_channel::Channel;
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,8 +19,8 @@ use http::uri::Authority;
 use hyper_util::rt::TokioIo;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tonic::Status;
-use tonic::transport::Channel;
 
 use self::h2_client::{H2Client, MAX_RESET_STREAMS};
 use crate::net::dial::{ConnectionOptions, PrefacedIo, Reconnector};
@@ -262,7 +264,7 @@ impl Endpoint {
     ) -> Result<Self, tonic::transport::Error> {
         let origin = uri(address, options.scheme());
         let attempts = Reconnector::new(address, options, tasks.clone());
-        let mut endpoint = Channel::builder(destination(&origin, options))
+        let mut endpoint = tonic::transport::Channel::builder(destination(&origin, options))
             .origin(origin.clone())
             .max_frame_size(MAX_FRAME_BYTES)
             .http2_max_concurrent_reset_streams(MAX_RESET_STREAMS)
@@ -303,12 +305,10 @@ impl Endpoint {
             h2_client.ready().await?;
             return Ok(self.connect_lazy());
         }
-        let channel = self
-            .endpoint
-            .connect_with_connector(self.service(Some(Arc::clone(&self.main))))
-            .await;
+        let (service, retired) = self.service(Some(Arc::clone(&self.main)));
+        let channel = self.endpoint.connect_with_connector(service).await;
         let channel = channel.map_err(|error| status::unavailable(error.into()))?;
-        Ok(self.channels(channel))
+        Ok(self.channels(Channel::new(channel, retired)))
     }
 
     /// Returns channels that connect on first use.
@@ -318,8 +318,8 @@ impl Endpoint {
 
     /// Returns a channel that connects when it is first used.
     fn channel_lazy(&self) -> Channel {
-        self.endpoint
-            .connect_with_connector_lazy(self.service(Some(Arc::clone(&self.main))))
+        let (service, retired) = self.service(Some(Arc::clone(&self.main)));
+        Channel::new(self.endpoint.connect_with_connector_lazy(service), retired)
     }
 
     /// Returns a channel for bulk transfers that connects on first use.
@@ -328,7 +328,8 @@ impl Endpoint {
         if let Some(window) = self.bulk_window {
             endpoint = with_window(endpoint, window);
         }
-        endpoint.connect_with_connector_lazy(self.service(None))
+        let (service, retired) = self.service(None);
+        Channel::new(endpoint.connect_with_connector_lazy(service), retired)
     }
 
     fn channels(&self, channel: Channel) -> Channels {
@@ -346,13 +347,21 @@ impl Endpoint {
         }
     }
 
-    /// Returns a connector for tonic that reports to `main`. With `None`, its connections are for bulk transfers.
-    fn service(&self, main: Option<Arc<MainConnection>>) -> impl ConnectService {
+    /// Returns a connector for tonic that reports to `main`, and the retirement signal of its latest connection. With
+    /// `None`, its connections are for bulk transfers.
+    fn service(
+        &self,
+        main: Option<Arc<MainConnection>>,
+    ) -> (impl ConnectService, watch::Sender<CancellationToken>) {
         let attempts = self.attempts.clone();
-        tower::service_fn(move |_: http::Uri| {
+        let latest = watch::Sender::new(CancellationToken::new());
+        let signal = latest.clone();
+        let service = tower::service_fn(move |_: http::Uri| {
+            let retired = CancellationToken::new();
+            latest.send_replace(retired.clone());
             let (attempts, main) = (attempts.clone(), main.clone());
             async move {
-                let connection = attempts.connect().await?;
+                let connection = attempts.connect().await?.notify_retired(retired);
                 Ok(TokioIo::new(match main {
                     Some(main) => {
                         *main.abort.lock() = Arc::downgrade(connection.abort_signal());
@@ -362,7 +371,8 @@ impl Endpoint {
                 }))
             }
             .boxed()
-        })
+        });
+        (service, signal)
     }
 }
 

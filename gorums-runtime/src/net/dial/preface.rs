@@ -10,6 +10,7 @@ use futures::FutureExt;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::net::io::{BulkTransfer, Http2Io, PREFACE};
 use crate::net::tls::TlsError;
@@ -37,6 +38,8 @@ pub(crate) struct PrefacedIo {
     bulk: Option<BulkTransfer>,
     /// Notified of the first GOAWAY, and `None` afterwards.
     on_goaway: Option<watch::Sender<()>>,
+    /// Dropped at the first GOAWAY, or with the connection.
+    retired: Option<DropGuard>,
 }
 
 impl PrefacedIo {
@@ -68,6 +71,7 @@ impl PrefacedIo {
                 abort: Arc::default(),
                 bulk: None,
                 on_goaway: None,
+                retired: None,
             }),
             (Ok(_), [TLS_ALERT]) => Err(refused(TlsError::Required)),
             (Ok(_), _) => Err(refused(NotHttp2)),
@@ -109,6 +113,12 @@ impl PrefacedIo {
         self
     }
 
+    /// Cancels `retired` when the node sends GOAWAY, or the connection closes.
+    pub(crate) fn notify_retired(mut self, retired: CancellationToken) -> Self {
+        self.retired = Some(retired.drop_guard());
+        self
+    }
+
     /// Returns the signal that aborts the connection.
     pub(crate) fn abort_signal(&self) -> &Arc<Flag> {
         &self.abort
@@ -138,10 +148,11 @@ impl AsyncRead for PrefacedIo {
             return Poll::Ready(Ok(()));
         }
         let read = Pin::new(&mut self.connection).poll_read(cx, buffer);
-        if self.connection.has_received_goaway()
-            && let Some(on_goaway) = self.on_goaway.take()
-        {
-            on_goaway.send_replace(());
+        if self.connection.has_received_goaway() {
+            self.retired = None;
+            if let Some(on_goaway) = self.on_goaway.take() {
+                on_goaway.send_replace(());
+            }
         }
         if read.is_pending() && self.abort.poll_set(cx).is_ready() {
             return Poll::Ready(Err(aborted()));
