@@ -13,6 +13,7 @@ use super::keepalive::KeepaliveMonitor;
 use super::reconnect::StreamEnd;
 use super::reverse::ReverseCalls;
 use super::state::Arrival;
+use crate::net::channel::ConnectionHandle;
 use crate::rpc::ServerId;
 use crate::wire::{
     CANCEL, FROM_SERVER, MessageHeader, MessageReader, MethodName, Received, RpcStatus,
@@ -33,12 +34,13 @@ pub(super) struct Reader<'a> {
     pub(super) stream: StreamNumber,
     pub(super) messages: MessageReader,
     pub(super) keepalive: KeepaliveMonitor,
+    pub(super) connection: ConnectionHandle,
     pub(super) server: Option<ServerId>,
     /// When the stream started sending requests.
     pub(super) opened: Instant,
     /// The node's reverse calls, if this client accepts them.
     pub(super) reverse: Option<Arc<ReverseCalls>>,
-    /// Whether a message has arrived.
+    /// Whether a request was answered. A node can send other messages at will, so they do not reset the back-off.
     pub(super) replied: bool,
     /// The calls to wake.
     pub(super) woken: Vec<Waker>,
@@ -63,7 +65,7 @@ impl Reader<'_> {
             let more = poll_fn(|cx| match messages.poll_more(cx) {
                 Poll::Pending => keepalive.poll(messages.received_at(), cx).map(|status| {
                     // Another stream on this connection would be just as silent.
-                    self.driver.opener.channels.abort();
+                    self.connection.abort();
                     Err(status)
                 }),
                 more => more,
@@ -114,7 +116,6 @@ impl Reader<'_> {
                 handle_invalid(driver, *stream, received, reverse.is_some(), &arrival);
                 continue;
             };
-            *replied = true;
             if let Some(reverse) = reverse
                 && is_reverse_call(&message)
             {
@@ -125,7 +126,7 @@ impl Reader<'_> {
                 }
                 continue;
             }
-            driver.deliver(&message, &arrival, woken);
+            *replied |= driver.deliver(&message, &arrival, woken);
             arrival.is_measured = measures_each;
             if woken.len() == MAX_DEFERRED_WAKES {
                 woken.drain(..).for_each(Waker::wake);
