@@ -24,10 +24,7 @@ pub struct Client {
 
 impl Client {
     pub async fn connect(options: &Options) -> Result<Self, Box<dyn Error>> {
-        // Under overload, fail some calls at once instead of letting all of them time out.
-        let manager = Manager::builder()
-            .nodes(options.peers())
-            .admission_control();
+        let manager = Manager::builder().nodes(options.peers());
         #[cfg(feature = "tls")]
         let manager = match &options.tls {
             Some(dir) => manager.tls(crate::tls::credentials(dir, "client.pem")?),
