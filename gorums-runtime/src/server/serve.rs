@@ -252,7 +252,9 @@ impl Server {
         }
         let mut server = transport.layer(MapRequestLayer::new(ConnectionInfo::reveal));
         let handlers = router.handlers().clone();
-        let server = server.add_routes(router.into_routes());
+        // This clone outlives the connections, so that orphaned one-way handlers get the grace period too.
+        let routes = router.into_routes();
+        let server = server.add_routes(routes.clone());
         let drained = async {
             server
                 .serve_with_incoming_shutdown(connections, stop)
@@ -271,7 +273,7 @@ impl Server {
             drained = drained => drained?,
             () = grace_expired => {}
         }
-        drop(close);
+        drop((close, routes));
         Ok(())
     }
 }

@@ -3,6 +3,7 @@
 mod aliases;
 mod may_be_handled;
 mod one_way;
+mod one_way_handlers;
 mod shutdown;
 
 use futures::{FutureExt, StreamExt};

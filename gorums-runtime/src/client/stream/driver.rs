@@ -328,7 +328,7 @@ impl Driver {
     fn reverse_calls(&self) -> Option<(ReverseCalls, ReverseBody)> {
         let (service, capacity) = (self.options.reverse.clone()?, self.options.queue);
         let (sender, replies) = ReverseBody::new();
-        let node = self.info.id;
+        let node = &self.info;
         Some((ReverseCalls::new(service, node, capacity, sender), replies))
     }
 

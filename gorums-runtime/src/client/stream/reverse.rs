@@ -11,6 +11,7 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::draining::last_request_marker;
+use crate::client::node_state::NodeInfo;
 use crate::rpc::NodeId;
 use crate::util::{Mutex, RwLock};
 use crate::wire::{AttachReverse, Capacity, GrpcFrame, MessageSource, Queue, QueueBody};
@@ -25,7 +26,8 @@ const MAX_QUIET_PERIODS: u32 = 60;
 /// Serves the calls that nodes make to this client.
 pub(crate) trait ReverseServer: fmt::Debug + Send + Sync {
     /// Starts a session for the calls of `node`. `requests` uses the node stream encoding, and
-    /// `is_extended` tells whether the node supports the protocol extensions.
+    /// `is_extended` tells whether the node supports the protocol extensions. One-way handlers can
+    /// outlive the session, until `closed` is cancelled.
     ///
     /// # Errors
     ///
@@ -35,6 +37,7 @@ pub(crate) trait ReverseServer: fmt::Debug + Send + Sync {
         node: NodeId,
         is_extended: bool,
         requests: Body,
+        closed: CancellationToken,
     ) -> Result<ReverseSession, Status>;
 
     /// Completes when all calls have been answered, once the server has been stopped.
@@ -78,6 +81,8 @@ impl ReverseService {
 pub(super) struct ReverseCalls {
     service: ReverseService,
     node: NodeId,
+    /// Cancelled when the node is removed or its manager is closed.
+    closed: CancellationToken,
     is_extended: bool,
     /// The capacity of the session's request queue.
     capacity: Capacity,
@@ -101,13 +106,14 @@ impl ReverseCalls {
     /// Creates the state for one stream. `replies` attaches the session's replies to that stream.
     pub(super) fn new(
         service: ReverseService,
-        node: NodeId,
+        node: &NodeInfo,
         capacity: Capacity,
         replies: AttachReverse,
     ) -> Self {
         Self {
             service,
-            node,
+            node: node.id,
+            closed: node.tasks.closed().clone(),
             is_extended: false,
             capacity,
             is_active: AtomicBool::new(false),
@@ -191,7 +197,7 @@ impl ReverseCalls {
         let server = self.service.get().ok_or_else(not_served)?;
         let queue = Arc::new(Queue::new(self.capacity));
         let body = Body::new(QueueBody::new(Arc::clone(&queue), queue.stream()));
-        let session = server.open(self.node, self.is_extended, body)?;
+        let session = server.open(self.node, self.is_extended, body, self.closed.clone())?;
         let open = SessionState::Open {
             requests: Arc::clone(&queue),
             ended: session.ended,
@@ -211,7 +217,7 @@ fn not_served() -> Status {
 
 impl Drop for ReverseCalls {
     fn drop(&mut self) {
-        // The replies can no longer be delivered, so the handlers are cancelled.
+        // The replies can no longer be delivered, so the session is aborted.
         if let SessionState::Open { ended, .. } = self.state.get_mut() {
             ended.cancel();
         }

@@ -1,6 +1,6 @@
 //! The runtime's `tracing` events.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -197,6 +197,19 @@ pub(crate) fn connection_limit_reached(limit: usize, count: u64) {
         target: TARGET,
         { limit, count, hint = "raise Server::max_connections, or look for a client that leaks connections" },
         "connection_limit_reached"
+    );
+}
+
+/// Warns that a server cancelled `count` one-way handlers, because too many have outlived their senders.
+pub(crate) fn orphan_limit_reached(address: Option<IpAddr>, count: u64) {
+    tracing::warn!(
+        target: TARGET,
+        {
+            client.address = address.map(tracing::field::display),
+            count,
+            hint = "give one-way calls a timeout, or let their handlers end sooner",
+        },
+        "orphan_limit_reached"
     );
 }
 

@@ -68,6 +68,7 @@
 //! | `handler_blocks_thread` | `WARN` | a handler runs for 100 ms without yielding, which stalls its thread and its node stream. If the stream runs several methods at once, the first occurrence may be missed |
 //! | `accept_failed` | `WARN` | a server cannot accept connections, usually for lack of file descriptors; at most once a minute |
 //! | `connection_limit_reached` | `WARN` | a server closes a connection because of [`max_connections`](crate::Server::max_connections); at most once a minute |
+//! | `orphan_limit_reached` | `WARN` | a server cancels a [one-way handler](crate::Context#one-way-handlers), because too many have outlived their senders; at most once a minute |
 //!
 //! A handler that causes `handler_keeps_turn` should call [`release`](crate::Context::release). Otherwise it deadlocks if
 //! it waits for a peer whose handler waits for one of the blocked requests.
@@ -92,8 +93,9 @@ mod span;
 pub(crate) use event::claim_refused;
 pub(crate) use event::{
     Throttle, accept_failed, blocked, claimed_again, connection_limit_reached, failed,
-    handler_blocks_stream, handler_panicked, handshake_failed, micros, peer_connected, peer_lost,
-    replied, reply_events_enabled, same_server, shutdown_incomplete, unresolved,
+    handler_blocks_stream, handler_panicked, handshake_failed, micros, orphan_limit_reached,
+    peer_connected, peer_lost, replied, reply_events_enabled, same_server, shutdown_incomplete,
+    unresolved,
 };
 pub(crate) use span::{CallSpan, handler_failed, handler_span};
 

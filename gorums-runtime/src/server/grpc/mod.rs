@@ -32,7 +32,7 @@ use crate::wire::{FAILURES, RpcStatus};
 type HandlerFuture<T> = BoxFuture<'static, Result<T, Status>>;
 
 /// Handler of a method with one reply. `I` is the encoded request, or a request stream.
-type WithReply<I> =
+pub(crate) type WithReply<I> =
     Arc<dyn Fn(Context, I, Option<&Interceptors>) -> HandlerFuture<AnyMessage> + Send + Sync>;
 type WithReplies<I> =
     Arc<dyn Fn(Context, I, Option<&Interceptors>, ResponseSink) -> HandlerFuture<()> + Send + Sync>;
@@ -62,6 +62,7 @@ pub(crate) struct ServiceOptions {
 #[derive(Clone)]
 pub(crate) enum PlainHandler {
     Unary(WithReply<Bytes>),
+    OneWay(WithReply<Bytes>),
     ServerStreaming(WithReplies<Bytes>),
     ClientStreaming(WithReply<RequestStream>),
     Bidirectional(WithReplies<RequestStream>),
@@ -95,9 +96,13 @@ impl PlainHandler {
             // The size of a reply is checked separately, before it is encoded.
             .apply_max_message_size_config(Some(shared.max_message_size.max_bytes()), None);
         match self.clone() {
-            Self::Unary(handle) => {
+            Self::Unary(handle) | Self::OneWay(handle) => {
+                let is_one_way = matches!(self, Self::OneWay(_));
                 let service = service_fn(move |request| {
                     let (context, request) = call.context(request, None);
+                    if is_one_way {
+                        context.mark_one_way(call.timeout);
+                    }
                     let handler = handle(context.clone(), request, call.interceptors());
                     call.reply(context, handler)
                 });
@@ -135,6 +140,7 @@ impl PlainHandler {
             Self::OneWayStream(handle) if request.headers().contains_key(FAILURES) => {
                 let reporting =
                     Self::Bidirectional(Arc::new(move |context, requests, interceptors, sink| {
+                        context.mark_one_way(options.timeout);
                         handle(context, requests, interceptors, Some(sink.into()))
                             .map_ok(drop)
                             .boxed()
@@ -150,6 +156,7 @@ impl PlainHandler {
             Self::OneWayStream(handle) => {
                 let standard =
                     Self::ClientStreaming(Arc::new(move |context, requests, interceptors| {
+                        context.mark_one_way(options.timeout);
                         handle(context, requests, interceptors, None)
                     }));
                 standard.answer(method, request, options, shared)
@@ -194,8 +201,7 @@ impl PlainCall {
     ) -> impl Future<Output = Result<Response<AnyMessage>, Status>> + Send + use<> {
         let max = self.shared.max_message_size;
         let handler = self.shared.count_if_cancelled(&context, handler);
-        let tracked = self.shared.handlers.token();
-        RunToCompletion::new(context, self.timeout, handler, tracked).map(move |reply| {
+        RunToCompletion::new(context, self.timeout, handler, &self.shared).map(move |reply| {
             let reply = reply.map_err(sendable)?;
             max.check("reply", reply.encoded_len())?;
             Ok(Response::new(reply))

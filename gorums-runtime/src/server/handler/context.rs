@@ -28,6 +28,7 @@ use crate::net::tls::PeerCertificate;
 use crate::observe::metrics::{HandlerBurst, HandlerMeter, HandlerTimer};
 use crate::observe::telemetry;
 use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor, NodeId};
+use crate::server::limits::{OrphanPermit, Orphans};
 use crate::server::peer::{CallbackNode, NonMember, Peer};
 use crate::server::request::RequestStream;
 use crate::util::{Flag, debug_fields, metadata_keys};
@@ -57,6 +58,16 @@ type Handler<F> = Scoped<F>;
 ///     }
 /// }
 /// ```
+///
+/// # One-way handlers
+///
+/// The sender of a one-way message does not wait for the handler, so its exit or a lost connection cancels nothing. The
+/// context is cancelled at the message's deadline, and at the end of the server's [grace period](crate::Server::grace).
+/// The handler's own calls do not inherit the message's deadline; they do inherit the [replica's
+/// timeout](crate::server::ReplicaServer::timeout).
+///
+/// A one-way handler that has outlived its sender's connection is an *orphan*, until its context and all clones are
+/// dropped. A server keeps 16,384 orphans per IP address and 65,536 in total, and cancels further ones.
 #[derive(Clone)]
 pub struct Context {
     state: Arc<ContextState>,
@@ -92,6 +103,17 @@ struct ContextState {
     /// Present for client-streaming calls.
     requests: Option<RequestStream>,
     timer: HandlerTimer,
+    /// Present for one-way calls.
+    one_way: OnceLock<OneWay>,
+}
+
+/// The state of a one-way call.
+struct OneWay {
+    /// The end of the handler timeout. Nested calls inherit only this deadline: otherwise, a chain of messages would
+    /// share the timeout of its first one.
+    limit: Deadline,
+    /// Set when the sender disconnects.
+    orphan: OnceLock<Box<OrphanPermit>>,
 }
 
 impl Context {
@@ -150,6 +172,14 @@ impl Context {
         }
     }
 
+    /// Marks the call as one-way, before its interceptors run. `limit` is the handler timeout.
+    pub(crate) fn mark_one_way(&self, limit: Option<Duration>) {
+        self.state.one_way.get_or_init(|| OneWay {
+            limit: limit.map_or(Deadline::none(), |limit| Deadline::after(Some(limit))),
+            orphan: OnceLock::new(),
+        });
+    }
+
     /// Returns the timer that records the handler's duration.
     #[inline]
     pub(crate) fn timer(&self) -> &HandlerTimer {
@@ -164,6 +194,7 @@ impl Context {
         inner.entries = RawMetadata::default();
         inner.metadata.take();
         inner.lane_caller.take();
+        inner.one_way.take();
         inner.abandoned = CancelFlag::default();
         inner.slot = Some(DispatchSlot::default());
         Some(self)
@@ -344,6 +375,7 @@ impl Context {
     }
 
     /// Returns whether the caller cancelled the call, its connection was lost, or the deadline has passed.
+    /// [One-way handlers](Self#one-way-handlers) outlive their connection.
     pub fn is_cancelled(&self) -> bool {
         self.is_abandoned() || self.state.deadline.has_passed()
     }
@@ -366,7 +398,8 @@ impl Context {
     /// that the handler spawns.
     ///
     /// A nested call inherits the deadline and cancellation of the call being handled, unless it is
-    /// [independent](crate::CallOptions::independent). Metadata is not forwarded.
+    /// [independent](crate::CallOptions::independent) or that call is [one-way](Self#one-way-handlers). Metadata is not
+    /// forwarded.
     pub fn scope<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
         Scoped::new(Arc::clone(&self.state) as _, Span::current(), future)
     }
@@ -396,6 +429,25 @@ impl Context {
     /// Marks the call as cancelled by its caller, and aborts its request stream.
     pub(crate) fn cancel(&self) {
         self.state.abandoned.set();
+        self.abort_requests();
+    }
+
+    /// Handles the loss of the call's stream: cancels a two-way call, and adds a one-way call to `orphans`.
+    pub(crate) fn disconnect(&self, orphans: &Orphans) {
+        let state = Arc::downgrade(&self.state);
+        let cancel = move || drop(state.upgrade().inspect(|state| state.abandoned.set()));
+        if let Some(one_way) = self.state.one_way.get()
+            && !self.is_abandoned()
+            && let Some(permit) = orphans.admit(self.peer_address(), cancel)
+        {
+            one_way.orphan.get_or_init(|| Box::new(permit));
+        } else {
+            self.state.abandoned.set();
+        }
+        self.abort_requests();
+    }
+
+    fn abort_requests(&self) {
         if let Some(requests) = &self.state.requests {
             requests.abort();
         }
@@ -420,13 +472,14 @@ impl ContextState {
             slot: None,
             requests: None,
             timer: HandlerTimer::default(),
+            one_way: OnceLock::new(),
         }
     }
 }
 
 impl ParentCall for ContextState {
     fn deadline(&self) -> Deadline {
-        self.deadline
+        self.one_way.get().map_or(self.deadline, |it| it.limit)
     }
 
     fn is_abandoned(&self) -> bool {

@@ -156,6 +156,7 @@ pub(crate) struct ReplyStream {
     replies: mpsc::Receiver<BufferedReply>,
     context: Context,
     limit: Option<HandlerTimeout>,
+    shared: Arc<ServerShared>,
     /// Keeps the byte budget of the client's address alive.
     _quota: QuotaGuard,
 }
@@ -188,6 +189,7 @@ impl ReplyStream {
             replies,
             context,
             limit: limit.map(HandlerTimeout::new),
+            shared: Arc::clone(shared),
             _quota: quota,
         }
     }
@@ -213,7 +215,7 @@ impl Stream for ReplyStream {
 
 impl Drop for ReplyStream {
     fn drop(&mut self) {
-        self.context.cancel();
+        self.context.disconnect(&self.shared.orphans);
     }
 }
 

@@ -1,6 +1,7 @@
 //! Runs a handler to completion, even if its caller cancels the call.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
 use super::context::Context;
+use super::shared::ServerShared;
 use super::slow_poll::timed_poll;
 use super::time_limit::HandlerTimeout;
 use crate::observe::telemetry;
@@ -19,13 +21,14 @@ use crate::util::{self, Panicked, catch_panic};
 
 /// A handler future with an optional timeout, which is spawned if it is dropped unfinished.
 ///
-/// Dropping it cancels the context, but not the handler, which could otherwise leave an update half done.
+/// Dropping it disconnects the context, but does not stop the handler, which could otherwise leave an update half done.
 pub(crate) struct RunToCompletion {
     context: Context,
     /// `None` once the handler has finished.
     handler: Option<Handler>,
     limit: Option<HandlerTimeout>,
-    tracked: TaskTrackerToken,
+    shared: Arc<ServerShared>,
+    _tracked: TaskTrackerToken,
 }
 
 type Handler = BoxFuture<'static, Result<AnyMessage, Status>>;
@@ -35,10 +38,11 @@ impl RunToCompletion {
         context: Context,
         limit: Option<Duration>,
         handler: Handler,
-        tracked: TaskTrackerToken,
+        shared: &Arc<ServerShared>,
     ) -> Self {
         Self {
-            tracked,
+            shared: Arc::clone(shared),
+            _tracked: shared.handlers.token(),
             limit: limit.map(HandlerTimeout::new),
             handler: Some(handler),
             context,
@@ -91,11 +95,11 @@ impl Drop for RunToCompletion {
         let Some(handler) = self.handler.take() else {
             return;
         };
-        self.context.cancel();
+        self.context.disconnect(&self.shared.orphans);
         // Without a runtime, the server is gone and the handler cannot continue.
         if let Ok(runtime) = Handle::try_current() {
             let handler = guarded(self.context.method(), handler);
-            self.tracked.task_tracker().spawn_on(handler, &runtime);
+            self.shared.handlers.spawn_on(handler, &runtime);
         }
     }
 }

@@ -10,7 +10,7 @@ use super::context::Context;
 use super::interceptor::Interceptors;
 use crate::observe::metrics::ServerMeter;
 use crate::rpc::{InstanceId, MessageSize};
-use crate::server::limits::{AddressQuotas, StreamLimits};
+use crate::server::limits::{AddressQuotas, Orphans, StreamLimits};
 use crate::server::peer::Members;
 
 /// A server's limits, identity and interceptors, shared by both transports.
@@ -19,6 +19,7 @@ pub(crate) struct ServerShared {
     pub(crate) quotas: AddressQuotas,
     /// Tracks running handlers, including those whose caller has left, so that shutdown can wait for them.
     pub(crate) handlers: TaskTracker,
+    pub(crate) orphans: Orphans,
     pub(crate) limits: StreamLimits,
     /// Max size of a request or reply.
     pub(crate) max_message_size: MessageSize,

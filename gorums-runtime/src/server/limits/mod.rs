@@ -1,9 +1,11 @@
 //! Limits on the resources that one client can use.
 
+mod orphans;
 mod per_address;
 mod reject_delay;
 mod stall;
 
+pub(crate) use orphans::{OrphanPermit, Orphans};
 pub(crate) use per_address::{AddressQuotas, QuotaGuard, Reservation};
 pub(crate) use reject_delay::RejectDelay;
 pub(crate) use stall::{ChunkedBody, MAX_UNCHUNKED_BYTES, PolledFrame, ResponseSource, trailers};

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures::{FutureExt, TryFutureExt};
 use prost::Message;
 use tonic::{Status, Streaming};
@@ -10,10 +11,10 @@ use tonic::{Status, Streaming};
 use super::groups::{Groups, Replicas};
 use crate::observe::telemetry::handler_failed;
 use crate::rpc::{AnyMessage, Method, MethodDescriptor};
-use crate::server::grpc::PlainHandler;
+use crate::server::grpc::{PlainHandler, WithReply};
 use crate::server::handler::{Context, ReplySink, guarded, intercepted, intercepted_streaming};
 use crate::server::request::decode_catching_panic;
-use crate::server::stream::{MakeHandler, no_reply, reply, streaming_factory, unary_factory};
+use crate::server::stream::{MakeHandler, one_way_factory, streaming_factory, two_way_factory};
 use crate::util::debug_fields;
 use crate::wire::RpcStatus;
 
@@ -59,8 +60,11 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         let handler = move |context, request| {
             handle(replicas.clone(), context, function, (request,), log_failure)
         };
-        self.streamed::<M>(unary_factory::<M, _, _>(handler.clone(), reply))
-            .one_request::<M, M::Reply, _>(handler, |reply| reply)
+        self.streamed::<M>(two_way_factory::<M, _>(handler.clone()))
+            .plain::<M>(PlainHandler::Unary(one_request::<M, M::Reply, _>(
+                handler,
+                |reply| reply,
+            )))
     }
 
     /// Handles a one-way method with one request.
@@ -72,9 +76,10 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         let replicas = self.replicas.clone();
         let handler =
             move |context, request| handle(replicas.clone(), context, function, (request,), Ok);
-        self.streamed::<M>(unary_factory::<M, _, _>(handler.clone(), no_reply))
-            // gRPC requires a reply: an empty message.
-            .one_request::<M, (), _>(handler, |()| M::Reply::default())
+        // gRPC requires a reply: an empty message.
+        let plain = one_request::<M, (), _>(handler.clone(), |()| M::Reply::default());
+        self.streamed::<M>(one_way_factory::<M, _>(handler))
+            .plain::<M>(PlainHandler::OneWay(plain))
     }
 
     /// Handles a client-streaming one-way method. Each request is a separate call, and the calls run in order.
@@ -86,7 +91,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         let replicas = self.replicas.clone();
         let handler =
             move |context, request| handle(replicas.clone(), context, function, (request,), Ok);
-        let make_handler = unary_factory::<M, _, _>(handler.clone(), no_reply);
+        let make_handler = one_way_factory::<M, _>(handler.clone());
         let upload =
             PlainHandler::OneWayStream(Arc::new(move |context, input, interceptors, failures| {
                 let (handler, interceptors) = (handler.clone(), interceptors.cloned());
@@ -196,32 +201,28 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         self
     }
 
-    /// Registers a unary plain gRPC handler. `reply` converts the handler's output to the reply.
-    fn one_request<M, R, Fut>(
-        &mut self,
-        handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
-        reply: fn(R) -> M::Reply,
-    ) -> &mut Self
-    where
-        M: Method,
-        R: Message + 'static,
-        Fut: Future<Output = Result<R, Status>> + Send + 'static,
-    {
-        self.plain::<M>(PlainHandler::Unary(Arc::new(
-            move |context, input, interceptors| {
-                let request = decode_catching_panic::<M>(input);
-                let future =
-                    intercepted::<M, R, _>(interceptors, context, request, handler.clone());
-                future.map_ok(move |it| AnyMessage::new(reply(it))).boxed()
-            },
-        )))
-    }
-
     fn plain<M: Method>(&mut self, handler: PlainHandler) -> &mut Self {
         self.plain
             .insert(M::DESCRIPTOR.path(), (&M::DESCRIPTOR, handler));
         self
     }
+}
+
+/// Returns the plain gRPC handler of a method with one request. `reply` converts the handler's output to the reply.
+fn one_request<M, R, Fut>(
+    handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
+    reply: fn(R) -> M::Reply,
+) -> WithReply<Bytes>
+where
+    M: Method,
+    R: Message + 'static,
+    Fut: Future<Output = Result<R, Status>> + Send + 'static,
+{
+    Arc::new(move |context, input, interceptors| {
+        let request = decode_catching_panic::<M>(input);
+        let future = intercepted::<M, R, _>(interceptors, context, request, handler.clone());
+        future.map_ok(move |it| AnyMessage::new(reply(it))).boxed()
+    })
 }
 
 /// Calls `function` on the call's replica. `outcome` converts its output to the call's result.

@@ -188,13 +188,20 @@ impl Router {
     pub fn into_routes(mut self) -> Routes {
         // Clones of a router are different servers.
         self.streams.shared.instance = InstanceId::random();
+        // The server has ended once it and its connections have dropped the routes.
+        let closed = CancellationToken::new();
+        self.streams.shared.orphans.closed = closed.clone();
+        let close = Arc::new(closed.drop_guard());
         let shared = Arc::new(self.streams.shared.clone());
         let mut routes = self.routes;
         for (name, mut replica) in self.replicas {
             replica.shared = Arc::clone(&shared);
-            // axum and tonic use different body types.
-            let replica =
-                service_fn(move |request: http::Request<_>| replica.answer(request.map(Body::new)));
+            let close = Arc::clone(&close);
+            let replica = service_fn(move |request: http::Request<_>| {
+                let _captured = &close;
+                // axum and tonic use different body types.
+                replica.answer(request.map(Body::new))
+            });
             let router = routes.axum_router_mut();
             *router = mem::take(router).route_service(&format!("/{name}/{{*rest}}"), replica);
         }

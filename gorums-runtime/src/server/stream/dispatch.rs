@@ -240,7 +240,7 @@ where
 }
 
 /// Encodes the reply or error of a unary call.
-pub(crate) fn reply(encoder: ReplyEncoder, outcome: Outcome<impl Message>, frame: &mut GrpcFrame) {
+fn reply(encoder: ReplyEncoder, outcome: Outcome<impl Message>, frame: &mut GrpcFrame) {
     let reply = outcome.unwrap_or_else(|it| Err(panicked(encoder.method, &it)));
     if let Err(status) = reply.and_then(|reply| encoder.reply(&reply, frame)) {
         fail(encoder, &status, frame);
@@ -249,14 +249,37 @@ pub(crate) fn reply(encoder: ReplyEncoder, outcome: Outcome<impl Message>, frame
 
 /// Encodes the error of a one-way call that was rejected or panicked. Success has no reply.
 #[inline]
-pub(crate) fn no_reply(encoder: ReplyEncoder, outcome: Outcome<()>, frame: &mut GrpcFrame) {
+fn no_reply(encoder: ReplyEncoder, outcome: Outcome<()>, frame: &mut GrpcFrame) {
     if let Err(status) = outcome.unwrap_or_else(|it| Err(panicked(encoder.method, &it))) {
         fail(encoder, &status, frame);
     }
 }
 
-/// Returns the factory for a unary or one-way method. `finish` encodes the handler's result.
-pub(crate) fn unary_factory<M: Method, R, Fut>(
+/// Returns the factory for a method with one reply.
+pub(crate) fn two_way_factory<M: Method, Fut>(
+    handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
+) -> Arc<MakeHandler>
+where
+    Fut: Future<Output = Result<M::Reply, Status>> + Send + 'static,
+{
+    unary_factory::<M, _, _>(|_| {}, handler, reply)
+}
+
+/// Returns the factory for a one-way method.
+pub(crate) fn one_way_factory<M: Method, Fut>(
+    handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
+) -> Arc<MakeHandler>
+where
+    Fut: Future<Output = Result<(), Status>> + Send + 'static,
+{
+    let prepare = |call: &Call<'_>| call.context.mark_one_way(call.timeout);
+    unary_factory::<M, _, _>(prepare, handler, no_reply)
+}
+
+/// Returns the factory for a method with at most one reply. `prepare` runs before the interceptors, and `finish` encodes
+/// the handler's result.
+fn unary_factory<M: Method, R, Fut>(
+    prepare: impl Fn(&Call<'_>) + Copy + Send + Sync + 'static,
     handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
     finish: impl Fn(ReplyEncoder, Outcome<R>, &mut GrpcFrame) + Copy + Send + Sync + 'static,
 ) -> Arc<MakeHandler>
@@ -266,16 +289,19 @@ where
 {
     Arc::new(move || {
         let handler = handler.clone();
-        let start = move |call: Call<'_>| match (call.interceptors, decode::<M>(call.request)) {
-            (None, Ok(request)) => Running::Left(handler(call.context, request)),
-            (interceptors, request) => {
-                let handler = handler.clone();
-                Running::Right(intercepted::<M, R, _>(
-                    interceptors,
-                    call.context,
-                    request,
-                    handler,
-                ))
+        let start = move |call: Call<'_>| {
+            prepare(&call);
+            match (call.interceptors, decode::<M>(call.request)) {
+                (None, Ok(request)) => Running::Left(handler(call.context, request)),
+                (interceptors, request) => {
+                    let handler = handler.clone();
+                    Running::Right(intercepted::<M, R, _>(
+                        interceptors,
+                        call.context,
+                        request,
+                        handler,
+                    ))
+                }
             }
         };
         Box::pin(MethodSlot::new(start, finish))

@@ -10,5 +10,5 @@ mod scheduler;
 mod service;
 mod session;
 
-pub(crate) use dispatch::{MakeHandler, no_reply, reply, streaming_factory, unary_factory};
+pub(crate) use dispatch::{MakeHandler, one_way_factory, streaming_factory, two_way_factory};
 pub(crate) use service::NodeStreams;

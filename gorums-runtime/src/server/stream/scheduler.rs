@@ -18,7 +18,7 @@ use crate::client::nested::BlockingCall;
 use crate::observe::metrics::HandlerBurst;
 use crate::rpc::MethodDescriptor;
 use crate::server::handler::{Context, ReplyEncoder, SlowPollDetector, reply, timed_poll};
-use crate::server::limits::{Reservation, StreamLimits};
+use crate::server::limits::{Orphans, Reservation, StreamLimits};
 use crate::util::{Mutex, Panicked, catch_panic};
 use crate::wire::{GrpcFrame, Queue};
 
@@ -273,12 +273,12 @@ impl Scheduler {
         self.backlog.cancel(number);
     }
 
-    /// Cancels the contexts of all running handlers, and drops the backlog.
-    pub(super) fn cancel_all(&mut self) {
+    /// Disconnects the contexts of all running handlers, and drops the backlog.
+    pub(super) fn disconnect(&mut self, orphans: &Orphans) {
         (self.backlog, self.pending_ordering) = Default::default();
-        self.released.cancel_all();
+        self.released.disconnect(orphans);
         if let Some(running) = &self.current {
-            running.context.cancel();
+            running.context.disconnect(orphans);
         }
     }
 
@@ -388,10 +388,12 @@ impl ReleasedHandlers {
         contexts.iter().for_each(Context::cancel);
     }
 
-    /// Cancels all handlers.
-    fn cancel_all(&self) {
+    /// Disconnects the contexts of all handlers.
+    fn disconnect(&self, orphans: &Orphans) {
         let contexts = std::mem::take(&mut self.0.state.lock().contexts);
-        contexts.values().for_each(Context::cancel);
+        for context in contexts.values() {
+            context.disconnect(orphans);
+        }
     }
 
     /// Returns `Ready` when fewer than `max` handlers are running, or with an error when one could not enqueue its

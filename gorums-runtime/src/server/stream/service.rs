@@ -234,6 +234,7 @@ impl ReverseServer for NodeStreams {
         node: NodeId,
         is_extended: bool,
         requests: Body,
+        closed: CancellationToken,
     ) -> Result<ReverseSession, Status> {
         let mut request = http::Request::new(requests);
         request.extensions_mut().insert(Member(node));
@@ -242,7 +243,9 @@ impl ReverseServer for NodeStreams {
             request.headers_mut().insert(EXTENSIONS, extended);
         }
         request.extensions_mut().insert(Reverse);
-        let (_, outgoing) = self.start_session(request)?;
+        let mut server = self.clone();
+        server.shared.orphans.closed = closed;
+        let (_, outgoing) = server.start_session(request)?;
         Ok(ReverseSession {
             ended: outgoing.ended.clone(),
             replies: Box::new(outgoing),

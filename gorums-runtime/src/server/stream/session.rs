@@ -85,7 +85,7 @@ impl Session {
             .meter
             .note_waiting(&mut scheduler.reported_backlog, 0);
         // Running handlers can no longer reply.
-        scheduler.cancel_all();
+        scheduler.disconnect(&self.shared.orphans);
         if let Err(status) = outcome {
             let is_unread = matches!(status.code(), Code::ResourceExhausted | Code::Aborted);
             let _ = self.error.set(status.clone());

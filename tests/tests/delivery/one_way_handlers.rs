@@ -1,0 +1,388 @@
+//! No caller waits for a one-way handler, so it outlives its sender, and its calls outlive the message's deadline.
+
+use std::future::ready;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use futures::StreamExt;
+use gorums_runtime::server::Clients;
+use gorums_runtime::testing::Link;
+use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, ReplySink, Server, Transport};
+use tests::network::Network;
+use tests::numbered::numbered_gorums::{
+    NumberedConfiguration, NumberedReplica, NumberedReplicaServer,
+};
+use tests::numbered::{Reply, Request, Wish};
+use tests::numbered_replica::{Cluster, request, wish};
+use tests::{on_both, settle};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::{Code, Status};
+
+const SECOND: Duration = Duration::from_secs(1);
+const GRACE: Duration = Duration::from_secs(10);
+
+/// How long a handler works before its nested call.
+const WORK: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Copy, Debug)]
+enum Kind {
+    Unicast,
+    Multicast,
+    MessageStream,
+}
+
+const KINDS: [Kind; 3] = [Kind::Unicast, Kind::Multicast, Kind::MessageStream];
+
+impl Kind {
+    async fn send(self, to: &NumberedConfiguration, message: Request) -> bool {
+        match self {
+            Self::Unicast => {
+                let node = to.nodes().next().expect("a node");
+                node.unicast(message).await.is_ok()
+            }
+            Self::Multicast => to.multicast(message).await.is_ok(),
+            Self::MessageStream => to.multicast_stream(message).await.is_ok(),
+        }
+    }
+}
+
+/// A replica whose handlers call the `next` replica, with a default timeout of one second.
+#[derive(Clone)]
+struct Relay {
+    next: NumberedConfiguration,
+    counts: Arc<Counts>,
+}
+
+/// The number of handlers with each outcome.
+#[derive(Default)]
+struct Counts {
+    relayed: AtomicUsize,
+    cancelled: AtomicUsize,
+    timed_out: AtomicUsize,
+}
+
+impl Relay {
+    /// Creates a relay to the first replica of `network`.
+    async fn to(network: &Network) -> Self {
+        let manager = network.manager(1).default_timeout(SECOND);
+        Self {
+            next: stub(&manager.connect_lazy().await.expect("a manager")),
+            counts: Arc::default(),
+        }
+    }
+
+    fn service(&self) -> NumberedReplicaServer {
+        NumberedReplicaServer::new(self.clone())
+    }
+
+    /// Returns the number of handlers that relayed their message, were cancelled, and timed out.
+    fn outcomes(&self) -> [usize; 3] {
+        let counts = &self.counts;
+        [&counts.relayed, &counts.cancelled, &counts.timed_out].map(|it| it.load(Ordering::SeqCst))
+    }
+
+    async fn handle(&self, kind: Kind, ctx: &Context, message: Request) {
+        if matches!(message.wish(), Wish::Release | Wish::Cancelled) {
+            ctx.release();
+        }
+        let outcome = match message.wish() {
+            // A token, with `number` hops to go.
+            Wish::Answer => {
+                sleep(Duration::from_millis(50)).await;
+                if message.number > 1 {
+                    kind.send(&self.next, request(message.number - 1)).await;
+                }
+                Ok(())
+            }
+            Wish::Cancelled => {
+                ctx.cancelled().await;
+                Err(Code::Cancelled)
+            }
+            _ => {
+                sleep(WORK).await;
+                let next = self.next.nodes().next().expect("a node");
+                let reply = next.call(request(message.number)).await;
+                reply.map(drop).map_err(|error| error.code())
+            }
+        };
+        let count = match outcome {
+            Ok(()) => &self.counts.relayed,
+            Err(Code::DeadlineExceeded) => &self.counts.timed_out,
+            Err(_) => &self.counts.cancelled,
+        };
+        count.fetch_add(1, Ordering::SeqCst);
+    }
+}
+
+/// Implements two-way methods that handle a request like a unicast.
+macro_rules! two_way {
+    ($($method:ident),*) => {$(
+        async fn $method(&self, ctx: &Context, message: Request) -> Result<Reply, Status> {
+            self.handle(Kind::Unicast, ctx, message).await;
+            Ok(Reply::default())
+        }
+    )*};
+}
+
+impl NumberedReplica for Relay {
+    two_way!(call, concurrent_call, quorum, aggregate, r#async);
+
+    async fn unicast(&self, ctx: &Context, message: Request) {
+        self.handle(Kind::Unicast, ctx, message).await;
+    }
+
+    async fn multicast(&self, ctx: &Context, message: Request) {
+        self.handle(Kind::Multicast, ctx, message).await;
+    }
+
+    async fn multicast_stream(&self, ctx: &Context, message: Request) {
+        self.handle(Kind::MessageStream, ctx, message).await;
+    }
+
+    async fn watch(&self, _: &Context, _: Request, _: ReplySink<Reply>) -> Result<(), Status> {
+        Err(Status::unimplemented("unused"))
+    }
+}
+
+fn stub(manager: &Manager) -> NumberedConfiguration {
+    NumberedConfiguration::new(manager.configuration())
+}
+
+/// A server behind a link with a delay of 10 ms.
+struct Host {
+    clients: Box<dyn Fn() -> ManagerBuilder>,
+    stop: tokio::sync::oneshot::Sender<()>,
+    server: JoinHandle<()>,
+}
+
+impl Host {
+    fn start(server: Server) -> Self {
+        let (accept, accepted) = mpsc::unbounded_channel();
+        let (stop, stopped) = tokio::sync::oneshot::channel();
+        let incoming = UnboundedReceiverStream::new(accepted).map(Ok::<_, io::Error>);
+        let served = server.grace(GRACE).serve_connections(incoming, async {
+            let _ = stopped.await;
+        });
+        let link = Link::new().with_delay(Duration::from_millis(10));
+        let connect = move |_| {
+            let (near, far) = link.connect();
+            let accepted = accept.send(far).map(|()| near);
+            ready(accepted.map_err(|_| io::Error::from(io::ErrorKind::ConnectionRefused)))
+        };
+        let client = move || Manager::builder().connector(connect.clone());
+        Self {
+            clients: Box::new(move || client().node(Network::id(1), Network::address(1))),
+            stop,
+            server: tokio::spawn(async { served.await.expect("it serves") }),
+        }
+    }
+
+    async fn connect(&self, options: impl FnOnce(ManagerBuilder) -> ManagerBuilder) -> Manager {
+        let manager = options((self.clients)()).connect().await;
+        manager.expect("it is up")
+    }
+
+    async fn shutdown(self) {
+        drop(self.stop);
+        self.server.await.expect("no panic");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn token_outlives_the_default_timeout() {
+    on_both(async |transport| {
+        for kind in KINDS {
+            let network = Network::new(transport);
+            let relay = Relay::to(&network).await;
+            network.serve(1, relay.service());
+            assert!(kind.send(&relay.next, request(100)).await);
+            sleep(60 * SECOND).await;
+            assert_eq!(relay.outcomes(), [100, 0, 0], "{kind:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn nested_call_succeeds_after_the_deadline_of_a_one_way_message() {
+    on_both(async |transport| {
+        for kind in KINDS {
+            let cluster = Cluster::start(1);
+            let relay = Relay::to(&cluster.network).await;
+            let host = Host::start(Server::new(relay.service()));
+            let manager = host.connect(|it| it.transport(transport)).await;
+            let hurried = stub(&manager).with_options(CallOptions::new().with_timeout(SECOND));
+            assert!(kind.send(&hurried, wish(1, Wish::Wait)).await);
+            sleep(2 * WORK).await;
+            assert_eq!(relay.outcomes(), [1, 0, 0], "{kind:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn nested_call_of_a_one_way_handler_keeps_the_replica_timeout() {
+    on_both(async |transport| {
+        for kind in KINDS {
+            let cluster = Cluster::start(1);
+            let relay = Relay::to(&cluster.network).await;
+            let host = Host::start(Server::new(relay.service().timeout(SECOND)));
+            let manager = host.connect(|it| it.transport(transport)).await;
+            assert!(kind.send(&stub(&manager), wish(1, Wish::Wait)).await);
+            sleep(2 * WORK).await;
+            assert_eq!(relay.outcomes(), [0, 0, 1], "{kind:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn shutdown_of_the_sender_cancels_no_one_way_handler() {
+    let clients: [fn(ManagerBuilder) -> ManagerBuilder; 3] = [
+        |it| it,
+        |it| it.transport(Transport::Grpc),
+        |it| it.legacy_protocol(),
+    ];
+    let mut failed = Vec::new();
+    for (client, options) in clients.into_iter().enumerate() {
+        for kind in KINDS {
+            for handler in [Wish::Wait, Wish::Release] {
+                // With the shorter timeout, the sender leaves before the handler has ended.
+                for timeout in [SECOND, 2 * WORK] {
+                    let mut cluster = Cluster::start(1);
+                    let relay = Relay::to(&cluster.network).await;
+                    let host = Host::start(Server::new(relay.service()));
+                    let manager = host.connect(options).await;
+                    assert!(kind.send(&stub(&manager), wish(7, handler)).await);
+                    let confirmed = manager.shutdown(timeout).await;
+                    assert!(confirmed.is_ok() || timeout < WORK, "{confirmed:?}");
+                    sleep(2 * WORK).await;
+                    if cluster.began_at(1) != [7] || relay.outcomes() != [1, 0, 0] {
+                        failed.push((client, kind, handler, timeout));
+                    }
+                }
+            }
+        }
+    }
+    assert!(failed.is_empty(), "{failed:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn departure_of_the_caller_cancels_only_two_way_handlers() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(1);
+        let relay = Relay::to(&cluster.network).await;
+        let host = Host::start(Server::new(relay.service()));
+        let manager = host.connect(|it| it.transport(transport)).await;
+        let sender = stub(&manager);
+        assert!(Kind::Unicast.send(&sender, wish(1, Wish::Release)).await);
+        // On a node stream, the next call reuses the context of this message.
+        assert!(Kind::Unicast.send(&sender, request(1)).await);
+        let node = sender.nodes().next().expect("a node");
+        let call = tokio::spawn(async move { node.call(wish(2, Wish::Wait)).await });
+        sleep(SECOND).await;
+        manager.close();
+        call.await.expect("no panic").expect_err("closed");
+        sleep(2 * WORK).await;
+        assert_eq!(relay.outcomes(), [2, 1, 0]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn server_shutdown_gives_orphaned_handlers_the_grace_period() {
+    on_both(async |transport| {
+        for kind in KINDS {
+            let cluster = Cluster::start(1);
+            let relay = Relay::to(&cluster.network).await;
+            let host = Host::start(Server::new(relay.service()));
+            for handler in [Wish::Cancelled, Wish::Release] {
+                let manager = host.connect(|it| it.transport(transport)).await;
+                assert!(kind.send(&stub(&manager), wish(1, handler)).await);
+                let _ = manager.shutdown(SECOND).await;
+            }
+            sleep(SECOND).await;
+            assert_eq!(relay.outcomes(), [0, 0, 0], "{kind:?}");
+            let start = Instant::now();
+            host.shutdown().await;
+            assert_eq!(start.elapsed(), GRACE);
+            settle().await;
+            assert_eq!(relay.outcomes(), [1, 1, 0], "{kind:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn orphaned_handler_is_cancelled_when_a_tonic_server_ends() {
+    on_both(async |transport| {
+        let network = Network::new(transport);
+        let relay = Relay::to(&network).await;
+        network.serve(1, relay.service());
+        let manager = network.manager(1).connect().await.expect("it is up");
+        let message = wish(1, Wish::Cancelled);
+        assert!(Kind::Unicast.send(&stub(&manager), message).await);
+        let _ = manager.shutdown(SECOND).await;
+        sleep(SECOND).await;
+        assert_eq!(relay.outcomes(), [0, 0, 0]);
+        network.kill(1);
+        settle().await;
+        assert_eq!(relay.outcomes(), [0, 1, 0]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn reverse_handler_outlives_the_server_but_not_its_own_manager() {
+    for kind in KINDS {
+        let cluster = Cluster::start(1);
+        let relay = Relay::to(&cluster.network).await;
+        let clients = Clients::new();
+
+        let host = Host::start(Server::new(cluster.router(2)).clients(clients.clone()));
+        let manager = host.connect(|it| it.serve(relay.service())).await;
+        sleep(SECOND).await;
+        let subscribers = NumberedConfiguration::new(clients.configuration());
+        for handler in [Wish::Cancelled, Wish::Release] {
+            assert!(kind.send(&subscribers, wish(1, handler)).await);
+        }
+        sleep(SECOND).await;
+        host.shutdown().await;
+        sleep(2 * WORK).await;
+        assert_eq!(relay.outcomes(), [1, 0, 0], "{kind:?}");
+        manager.close();
+        settle().await;
+        assert_eq!(relay.outcomes(), [1, 1, 0], "{kind:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn orphaned_handlers_beyond_the_limit_are_cancelled() {
+    const LIMIT: usize = 16_384;
+    let network = Network::new(Transport::NodeStream);
+    let relay = Relay::to(&network).await;
+    let host = Host::start(Server::new(relay.service()));
+    let send_and_leave = async |messages, options: CallOptions| {
+        let manager = host.connect(|it| it).await;
+        let sender = stub(&manager).with_options(options);
+        for _ in 0..messages {
+            sender.multicast(wish(1, Wish::Cancelled)).detach();
+        }
+        manager.shutdown(SECOND).await.expect("confirmed");
+        sleep(SECOND).await;
+    };
+    let for_an_hour = || CallOptions::new().with_timeout(3600 * SECOND);
+    for _ in 0..17 {
+        send_and_leave(1000, for_an_hour()).await;
+    }
+    assert_eq!(relay.outcomes(), [0, 17_000 - LIMIT, 0]);
+    // Handlers that end free their places.
+    sleep(3600 * SECOND).await;
+    send_and_leave(1000, for_an_hour()).await;
+    assert_eq!(relay.outcomes(), [0, 17_000, 0]);
+}
