@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::calls::MulticastCall;
 use gorums_runtime::codegen::{Caller, NodeCaller};
-use gorums_runtime::interceptors::Logging;
+use gorums_runtime::interceptors::{AnyMessage, Logging, Next, ServerCall, ServerInterceptor};
 use gorums_runtime::{
     AggregateCall, CallOptions, Configuration, Credentials, Manager, NodeId, Server, SystemBuilder,
     Transport, Unicast, testing,
@@ -751,5 +751,61 @@ async fn accept_failures_and_the_connection_limit_warn_once_a_minute() {
             .map(|event| event.fields["count"].clone())
             .collect();
         assert_eq!(counts, ["1", "8"], "{name}");
+    }
+}
+
+/// An interceptor whose errors and panics have a line break.
+struct Forge;
+
+impl ServerInterceptor for Forge {
+    async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
+        match call.name() {
+            "numbered.Numbered/Call" => Err(Status::aborted("a\nforged")),
+            "numbered.Numbered/ConcurrentCall" => panic!("a\nforged"),
+            _ => next.run(call).await,
+        }
+    }
+}
+
+/// A method whose name has a line break.
+struct Forged;
+
+impl gorums_runtime::Method for Forged {
+    type Request = ();
+    type Reply = ();
+    const PATH: &'static str = "/a/a\nforged";
+}
+
+#[tokio::test(start_paused = true)]
+async fn events_escape_the_text_of_peers() {
+    let (recorder, _guard) = Recorder::listen();
+    let cluster = numbered_replica::Cluster::start(0);
+    let router = cluster.router(1).intercept(Logging).intercept(Forge);
+    cluster.network.serve(1, router);
+    let service = cluster.numbered(1).await;
+    let node = service.nodes().next().expect("a node");
+    node.call(request(1)).await.expect_err("it fails");
+    let panicking = node.concurrent_call(request(2)).await;
+    panicking.expect_err("it panics");
+    let caller = NodeCaller::new(node.as_node().clone());
+    Unicast::start::<Forged>(&caller, ()).await.expect("sent");
+    tests::settle().await;
+
+    let mut escaped = Vec::new();
+    for event in recorder.events() {
+        for (field, value) in &event.fields {
+            assert!(!value.contains('\n'), "{event:?}");
+            if value.contains(r"a\nforged") {
+                escaped.push(format!("{} {field}", event.name));
+            }
+        }
+    }
+    for expected in [
+        "failure error",
+        "served error",
+        "served rpc.method",
+        "handler_panicked error",
+    ] {
+        assert!(escaped.iter().any(|it| it == expected), "{escaped:?}");
     }
 }

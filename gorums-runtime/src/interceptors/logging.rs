@@ -9,6 +9,7 @@ use crate::client::options::{CallWatch, ClientCall, ClientInterceptor, NodeOutco
 use crate::observe::telemetry::micros;
 use crate::rpc::{AnyMessage, CallOutcome, NodeId};
 use crate::server::handler::{Next, ServerCall, ServerInterceptor};
+use crate::util::escape;
 
 /// An interceptor that emits a `tracing` event for each call.
 ///
@@ -20,7 +21,7 @@ use crate::server::handler::{Next, ServerCall, ServerInterceptor};
 /// | `rpc.method` | the service and the method, such as `register.Register/Read` |
 /// | `duration_us` | the duration of the call in microseconds, as a number |
 /// | `rpc.grpc.status_code` | servers: the numeric status code |
-/// | `error` | servers: the status message, if the call failed |
+/// | `error` | servers: the status message with control characters escaped, if the call failed |
 /// | `gorums.peer.id`, `client.address` | servers: the caller's id and address, if known |
 /// | `gorums.outcome` | clients: the [outcome](CallOutcome) of the call |
 /// | `gorums.nodes`, `gorums.replies`, `gorums.errors` | clients: the number of nodes called, and how many had replied or failed when the call ended |
@@ -40,12 +41,13 @@ const TARGET: &str = "gorums_runtime::calls";
 impl ServerInterceptor for Logging {
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         let started = Instant::now();
-        let name = call.name().to_owned();
+        // The caller chooses the name of an unknown method.
+        let name = escape(call.name()).into_owned();
         let (peer, address) = (call.context().peer(), call.context().peer_address());
         let outcome = next.run(call).await;
         let (code, error) = match &outcome {
             Ok(_) => (Code::Ok, None),
-            Err(status) => (status.code(), Some(status.message())),
+            Err(status) => (status.code(), Some(escape(status.message()))),
         };
         tracing::info!(
             target: TARGET,
@@ -53,7 +55,7 @@ impl ServerInterceptor for Logging {
                 rpc.method = name,
                 duration_us = micros(started.elapsed()),
                 rpc.grpc.status_code = i32::from(code),
-                error,
+                error = error.as_deref(),
                 gorums.peer.id = peer.map(NodeId::get),
                 client.address = address.map(tracing::field::display),
             },

@@ -1,5 +1,7 @@
 //! Helpers for formatting, truncating and parsing text.
 
+use std::borrow::Cow;
+
 /// Implements `Debug` as `Display`, so that an error returned from `main` prints its message and remedy.
 macro_rules! debug_is_text {
     ($($error:ty),*) => {
@@ -45,6 +47,30 @@ pub(crate) fn truncate(text: String, max_bytes: usize) -> String {
 
 fn marker(bytes: usize) -> String {
     format!(" [{bytes} bytes cut] ")
+}
+
+/// Escapes the characters with which a peer's text could forge a log line or control a terminal.
+///
+/// Backslashes and quotes stay, so that an error does not change when further nodes pass it on.
+pub(crate) fn escape(text: &str) -> Cow<'_, str> {
+    if !text.contains(needs_escape) {
+        return Cow::Borrowed(text);
+    }
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        if needs_escape(character) {
+            escaped.extend(character.escape_default());
+        } else {
+            escaped.push(character);
+        }
+    }
+    Cow::Owned(escaped)
+}
+
+fn needs_escape(character: char) -> bool {
+    // Unicode's line and paragraph separators, and its bidirectional controls.
+    character.is_control()
+        || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Implements `Debug` from a list of expressions: `{ name: value }` for a struct, or `(value)` for a tuple.

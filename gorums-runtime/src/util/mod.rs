@@ -13,8 +13,8 @@ pub(crate) use flag::Flag;
 #[cfg(test)]
 pub(crate) use fmt::MAX_DECODE_ERROR_BYTES;
 pub(crate) use fmt::{
-    comma_separated, debug_fields, debug_is_text, decode_error, metadata_keys, parse_decimal,
-    truncate,
+    comma_separated, debug_fields, debug_is_text, decode_error, escape, metadata_keys,
+    parse_decimal, truncate,
 };
 pub(crate) use panic::{Panicked, catch_panic, catch_panic_async};
 pub(crate) use poll_on_wake::PollOnWake;

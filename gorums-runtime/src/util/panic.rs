@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use futures::FutureExt;
 
-use super::fmt::truncate;
+use super::fmt::{escape, truncate};
 
 const MAX_PANIC_MESSAGE_BYTES: usize = 4 * 1024;
 
@@ -47,6 +47,6 @@ impl Panicked {
 
 impl fmt::Display for Panicked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a user-supplied function panicked: {}", self.0)
+        write!(f, "a user-supplied function panicked: {}", escape(&self.0))
     }
 }

@@ -1,6 +1,6 @@
 //! The error of a call at one node, and the stream of such errors.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::error::Error;
 use std::fmt;
 use std::pin::Pin;
@@ -17,9 +17,12 @@ use tonic::{Code, Status};
 
 use crate::net::tls::TlsError;
 use crate::rpc::{CallOutcome, NodeId, status};
-use crate::util::{Tasks, debug_fields, debug_is_text, truncate};
+use crate::util::{Tasks, debug_fields, debug_is_text, escape, truncate};
 
 /// The error of a call at one node.
+///
+/// Its text escapes line breaks and other control characters, so it is safe to log. [`status`](Self::status) has the
+/// node's original message.
 #[derive(Clone)]
 pub struct NodeError {
     node: NodeId,
@@ -100,10 +103,19 @@ impl NodeError {
 
 impl fmt::Display for NodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (node, address, status) = (self.node, &self.address, &self.status);
-        write!(f, "node {node} ({address}): {:?}", status.code())?;
-        if !status.message().is_empty() {
-            write!(f, ": {}", status.message())?;
+        let (node, address) = (self.node, escape(&self.address));
+        write!(f, "node {node} ({address}): {}", Cause(&self.status))
+    }
+}
+
+/// Formats a status as `Unavailable: connection refused`.
+struct Cause<'a>(&'a Status);
+
+impl fmt::Display for Cause<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}", self.0.code())?;
+        if !self.0.message().is_empty() {
+            write!(f, ": {}", escape(self.0.message()))?;
         }
         Ok(())
     }
@@ -136,16 +148,48 @@ impl From<&NodeError> for CallOutcome {
 /// The maximum length of a listed or shortened error message.
 const MAX_LISTED_BYTES: usize = 512;
 
-/// Formats node errors on one line.
+/// The maximum number of addresses listed for one cause. Further nodes appear only by id.
+const MAX_LISTED_ADDRESSES: usize = 3;
+
+/// Formats node errors on one line, grouped by cause: `nodes 1 (a:80), 3 (c:80): Unavailable: connection refused; node 2
+/// (b:80): Aborted`.
 pub(crate) struct Listed<'a>(pub(crate) &'a [NodeError]);
+
+impl Listed<'_> {
+    /// Groups the errors by code and message, in order of first occurrence.
+    fn groups(&self) -> Vec<Vec<&NodeError>> {
+        let (mut groups, mut positions) = (Vec::new(), HashMap::new());
+        for error in self.0 {
+            let cause = (error.code(), error.status.message());
+            let position = *positions.entry(cause).or_insert_with(|| {
+                groups.push(Vec::new());
+                groups.len() - 1
+            });
+            groups[position].push(error);
+        }
+        groups
+    }
+}
 
 impl fmt::Display for Listed<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, error) in self.0.iter().enumerate() {
+        for (at, group) in self.groups().iter().enumerate() {
             if at > 0 {
                 f.write_str("; ")?;
             }
-            f.write_str(&truncate(error.to_string(), MAX_LISTED_BYTES))?;
+            if let [error] = group[..] {
+                f.write_str(&truncate(error.to_string(), MAX_LISTED_BYTES))?;
+                continue;
+            }
+            for (at, error) in group.iter().enumerate() {
+                let prefix = if at == 0 { "nodes" } else { "," };
+                write!(f, "{prefix} {}", error.node)?;
+                if at < MAX_LISTED_ADDRESSES {
+                    write!(f, " ({})", escape(&error.address))?;
+                }
+            }
+            let cause = Cause(&group[0].status).to_string();
+            write!(f, ": {}", truncate(cause, MAX_LISTED_BYTES))?;
         }
         Ok(())
     }

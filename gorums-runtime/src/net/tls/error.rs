@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::util::debug_is_text;
+use crate::util::{debug_is_text, escape};
 
 /// A TLS failure while connecting to a node, including a plaintext connection to a node that requires TLS.
 ///
@@ -42,7 +42,8 @@ pub enum TlsError {
     ClientCertificateRequired,
     /// The node does not accept the certificate of this process.
     #[error(
-        "TLS: the node does not accept this process's certificate: {why}; give this process a valid certificate from a CA that the node trusts"
+        "TLS: the node does not accept this process's certificate: {}; give this process a valid certificate from a CA that the node trusts",
+        escape(why)
     )]
     ClientCertificateRefused {
         /// The reason, from the node's TLS alert.
@@ -60,7 +61,10 @@ pub enum TlsError {
         names: Vec<String>,
     },
     /// The node's certificate does not prove the expected member id.
-    #[error("TLS: another node answers: {why}; give the node a certificate of its own")]
+    #[error(
+        "TLS: another node answers: {}; give the node a certificate of its own",
+        escape(why)
+    )]
     WrongNode {
         /// The id and names in the certificate, as text.
         why: String,
@@ -71,13 +75,19 @@ pub enum TlsError {
     )]
     UnknownAuthority,
     /// The node's certificate has expired, is not yet valid, or is otherwise invalid.
-    #[error("TLS: the node's certificate {why}; give the node a valid one, and check both clocks")]
+    #[error(
+        "TLS: the node's certificate {}; give the node a valid one, and check both clocks",
+        escape(why)
+    )]
     InvalidCertificate {
         /// The problem, such as `expired at 2026-01-01T00:00:00Z`.
         why: String,
     },
     /// The handshake failed for another reason.
-    #[error("TLS: the handshake failed: {why}; check that the node serves TLS 1.2 or 1.3 here")]
+    #[error(
+        "TLS: the handshake failed: {}; check that the node serves TLS 1.2 or 1.3 here",
+        escape(why)
+    )]
     Handshake {
         /// The reason.
         why: String,
@@ -97,6 +107,6 @@ impl TlsError {
 fn listed(names: &[String]) -> String {
     match names {
         [] => "no name".to_owned(),
-        names => names.join(", "),
+        names => escape(&names.join(", ")).into_owned(),
     }
 }

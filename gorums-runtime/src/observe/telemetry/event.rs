@@ -1,4 +1,4 @@
-//! The runtime's `tracing` events.
+//! The runtime's `tracing` events. Text that a peer can influence is escaped here, because not all subscribers do so.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use tracing::Level;
 
 use super::TARGET;
 use crate::rpc::{MethodDescriptor, NodeAddress, NodeId};
+use crate::util::escape;
 
 /// Returns whether reply events are enabled.
 pub(crate) fn reply_events_enabled() -> bool {
@@ -48,7 +49,7 @@ pub(crate) fn failed(node: &NodeAddress, duration: Duration, status: &Status) {
             server.port = node.address.port(),
             duration_us = micros(duration),
             rpc.grpc.status_code = i32::from(status.code()),
-            error = status.message(),
+            error = &*escape(status.message()),
         },
         "failure"
     );
@@ -95,7 +96,7 @@ pub(crate) fn blocked(method: &MethodDescriptor, duration: Duration) {
 pub(crate) fn handler_panicked(method: &MethodDescriptor, message: &str) {
     tracing::error!(
         target: TARGET,
-        { rpc.method = method.full_name(), error = message },
+        { rpc.method = method.full_name(), error = &*escape(message) },
         "handler_panicked"
     );
 }
@@ -104,7 +105,7 @@ pub(crate) fn handler_panicked(method: &MethodDescriptor, message: &str) {
 pub(crate) fn peer_connected(id: NodeId, address: &str) {
     tracing::info!(
         target: TARGET,
-        { gorums.node.id = id.get(), server.address = address },
+        { gorums.node.id = id.get(), server.address = &*escape(address) },
         "peer_connected"
     );
 }
@@ -115,8 +116,8 @@ pub(crate) fn peer_lost(id: NodeId, address: &str, reason: &Status) {
         target: TARGET,
         {
             gorums.node.id = id.get(),
-            server.address = address,
-            error = reason.message(),
+            server.address = &*escape(address),
+            error = &*escape(reason.message()),
         },
         "peer_lost"
     );
@@ -124,19 +125,19 @@ pub(crate) fn peer_lost(id: NodeId, address: &str, reason: &Status) {
 
 /// Warns that a system stopped with unfinished requests to its peers.
 pub(crate) fn shutdown_incomplete(error: &str) {
-    tracing::warn!(target: TARGET, error, "shutdown_incomplete");
+    tracing::warn!(target: TARGET, error = &*escape(error), "shutdown_incomplete");
 }
 
 /// Warns that a node leads to the same server as another one. `error` names both.
 pub(crate) fn same_server(id: NodeId, error: &str) {
-    tracing::warn!(target: TARGET, { gorums.node.id = id.get(), error }, "nodes_share_server");
+    tracing::warn!(target: TARGET, { gorums.node.id = id.get(), error = &*escape(error) }, "nodes_share_server");
 }
 
 /// Warns that `address` could not be resolved, so the node's id is derived from its name.
 pub(crate) fn unresolved(address: &str, reason: &str) {
     tracing::warn!(
         target: TARGET,
-        { server.address = address, error = reason },
+        { server.address = &*escape(address), error = &*escape(reason) },
         "node_name_unresolved"
     );
 }
@@ -145,7 +146,7 @@ pub(crate) fn unresolved(address: &str, reason: &str) {
 pub(crate) fn claimed_again(id: Option<NodeId>, reason: &str) {
     tracing::warn!(
         target: TARGET,
-        { gorums.node.id = id.map(NodeId::get), error = reason },
+        { gorums.node.id = id.map(NodeId::get), error = &*escape(reason) },
         "node_id_claimed_again"
     );
 }
@@ -157,7 +158,7 @@ pub(crate) fn handshake_failed(reason: &str, address: Option<SocketAddr>) {
         {
             client.address = address.map(|address| tracing::field::display(address.ip())),
             client.port = address.map(|address| address.port()),
-            error = reason,
+            error = &*escape(reason),
         },
         "tls_handshake_failed"
     );
@@ -172,7 +173,7 @@ pub(crate) fn claim_refused(claimed: NodeId, reason: &str, address: Option<Socke
             gorums.peer.id = claimed.get(),
             client.address = address.map(|address| tracing::field::display(address.ip())),
             client.port = address.map(|address| address.port()),
-            error = reason,
+            error = &*escape(reason),
         },
         "node_id_refused"
     );

@@ -81,7 +81,7 @@
 //! | `gorums.node.id`, `server.address`, `server.port` | the node |
 //! | `duration_us` | the microseconds since the request was sent, or for which a handler blocked its thread |
 //! | `rpc.grpc.status_code` | the numeric status code of a failure |
-//! | `error` | the status message, or another description of the cause |
+//! | `error` | the status message, or another description of the cause, with control characters escaped |
 //! | `hint` | a suggested remedy |
 //! | `limit` | the connection limit |
 //! | `count` | the number of occurrences since the last such event |
