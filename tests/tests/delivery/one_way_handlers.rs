@@ -319,6 +319,23 @@ async fn server_shutdown_gives_orphaned_handlers_the_grace_period() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn server_shutdown_cancels_the_handler_of_a_connected_sender() {
+    on_both(async |transport| {
+        for kind in KINDS {
+            let relay = Relay::to(&Network::new(transport)).await;
+            let host = Host::start(Server::new(relay.service()));
+            let manager = host.connect(|it| it.transport(transport)).await;
+            assert!(kind.send(&stub(&manager), wish(1, Wish::Cancelled)).await);
+            sleep(SECOND).await;
+            host.shutdown().await;
+            settle().await;
+            assert_eq!(relay.outcomes(), [0, 1, 0], "{kind:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn orphaned_handler_is_cancelled_when_a_tonic_server_ends() {
     on_both(async |transport| {
         let network = Network::new(transport);
