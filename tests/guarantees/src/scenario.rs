@@ -210,9 +210,7 @@ impl Scenario {
     /// Returns whether clients notice a silent connection on their own.
     pub(crate) fn notices_silence(&self) -> bool {
         let is_plain = self.has(Feature::PlainGrpc) || self.kinds.contains(&Kind::Upload);
-        let needs_pings = Exception::PlainGrpc.waives(Guarantee::Ends, is_plain)
-            || Exception::Legacy.waives(Guarantee::Ends, self.has(Feature::LegacyProtocol));
-        self.has(Feature::Pings) || !needs_pings
+        self.has(Feature::Pings) || !Exception::PlainGrpc.waives(Guarantee::Ends, is_plain)
     }
 
     pub(crate) fn grace(&self) -> Duration {

@@ -198,16 +198,15 @@ impl Checker<'_> {
             .is_some_and(|run| self.history.runs[run].is_cancelled)
     }
 
-    /// Returns whether the handler of a one-way message may be cancelled. Its sender's orderly exit is no reason.
+    /// Returns whether the handler of a one-way message may be cancelled. The loss of its sender is no reason.
     pub(super) fn explains_cancellation(&self, call: &Call, run: &Run) -> bool {
-        let has_timed_out = |exit: Exit| exit.is_graceful && !self.is_orderly(exit);
-        self.has_expired(call, run.ended())
-            || self.causes(call, run.node, run.ended()).next().is_some()
-            || self.is_cut_off(call, run.node, run.ended())
-            || self.exit(call.process).is_some_and(has_timed_out)
-            || self.exit(run.process).is_some_and(has_timed_out)
-            || self.is_duplicate(call, run.node)
-            || self.may_miss_handover(call, true)
+        // A client has no grace period for its handlers.
+        let has_ended = |exit: Exit| {
+            exit.started <= run.ended()
+                && (!self.is_orderly(exit)
+                    || Exception::ReverseCall.waives(Graceful, call.is_reverse))
+        };
+        self.has_expired(call, run.ended()) || self.exit(run.process).is_some_and(has_ended)
     }
 
     /// Returns whether guarantee 2 orders `call` among the other calls of its lane.
