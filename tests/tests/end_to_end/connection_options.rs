@@ -40,6 +40,7 @@ async fn unanswered_ping_closes_the_connection() {
         let builder = Manager::builder()
             .address("10.0.0.1:4000")
             .transport(transport)
+            .stream_keep_alive(None)
             .connector(|_| async {
                 let (client, mut server) = tokio::io::duplex(64 * 1024);
                 tokio::spawn(async move {
