@@ -27,11 +27,19 @@ const CANCEL_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Replica {
     /// Blocks the handlers for `Wish::Wait` and `Wish::Release` until it is opened.
     pub(crate) gate: Gate,
-    live: Arc<AtomicUsize>,
+    two_way: Arc<AtomicUsize>,
+    one_way: Arc<AtomicUsize>,
 }
 
 /// A guard that counts a running handler.
 struct HandlerGuard(Arc<AtomicUsize>);
+
+impl HandlerGuard {
+    fn new(count: &Arc<AtomicUsize>) -> Self {
+        count.fetch_add(1, Ordering::Relaxed);
+        Self(Arc::clone(count))
+    }
+}
 
 impl Drop for HandlerGuard {
     fn drop(&mut self) {
@@ -43,7 +51,8 @@ impl Replica {
     pub(crate) fn new() -> Self {
         Self {
             gate: Gate::closed(),
-            live: Arc::default(),
+            two_way: Arc::default(),
+            one_way: Arc::default(),
         }
     }
 
@@ -56,16 +65,16 @@ impl Replica {
 
     /// Returns the number of running handlers.
     pub(crate) fn live(&self) -> usize {
-        self.live.load(Ordering::Relaxed)
+        self.live_two_way() + self.one_way.load(Ordering::Relaxed)
     }
 
-    fn enter(&self) -> HandlerGuard {
-        self.live.fetch_add(1, Ordering::Relaxed);
-        HandlerGuard(Arc::clone(&self.live))
+    /// Returns the number of running handlers whose caller expects a reply.
+    pub(crate) fn live_two_way(&self) -> usize {
+        self.two_way.load(Ordering::Relaxed)
     }
 
     async fn handle(&self, ctx: &Context, request: Request) -> Result<Reply, Status> {
-        let _handler = self.enter();
+        let _handler = HandlerGuard::new(&self.two_way);
         self.fulfil(ctx, &request).await;
         Ok(Reply {
             number: request.number,
@@ -108,7 +117,7 @@ impl NumberedReplica for Replica {
     }
 
     async fn unicast(&self, ctx: &Context, request: Request) {
-        let _handler = self.enter();
+        let _handler = HandlerGuard::new(&self.one_way);
         self.fulfil(ctx, &request).await;
     }
 
@@ -138,7 +147,7 @@ impl NumberedReplica for Replica {
         request: Request,
         replies: ReplySink<Reply>,
     ) -> Result<(), Status> {
-        let _handler = self.enter();
+        let _handler = HandlerGuard::new(&self.two_way);
         for _ in 0..request.size.min(MAX_REPLIES) {
             let number = request.number;
             let padding = Vec::new();

@@ -126,8 +126,11 @@ async fn session(input: &mut Input<'_>) {
         client.streams.iter_mut().for_each(Stream::disconnect);
     }
     tokio::time::sleep(HOUR).await;
-    assert_eq!(replica.live(), 0, "handlers leaked");
+    assert_eq!(replica.live_two_way(), 0, "handlers outlived their streams");
+    // This drops the routes, which ends the server and cancels its one-way handlers.
     drop(client);
+    tokio::time::sleep(MOMENT).await;
+    assert_eq!(replica.live(), 0, "handlers outlived their server");
     let tasks = Handle::current().metrics().num_alive_tasks();
     assert_eq!(tasks, 0, "tasks leaked");
 }
