@@ -212,6 +212,8 @@ impl World {
     /// Records a violation unless `future` completes.
     async fn expect(&self, what: &str, future: impl Future) {
         let limit = Duration::from_secs(match self.scenario.mode {
+            // A run that has already failed must not keep reconnecting for long.
+            _ if !self.history().violations.is_empty() => 20,
             Mode::Simulated => 600,
             Mode::Real => 60,
         });
