@@ -332,9 +332,7 @@ impl Setup<'_> {
         let scenario = &self.world.scenario;
         let mut server = Server::new(self.router()).grace(scenario.grace());
         if scenario.has(Feature::ConnectionAgeing) {
-            let is_short = scenario.has(Feature::ShortAges);
-            let millis = if is_short { 40..200 } else { 300..2000 };
-            let age = Duration::from_millis(self.world.rng().u64(millis));
+            let age = Duration::from_millis(self.world.rng().u64(scenario.connection_age_millis()));
             server = server.configure(|server| server.max_connection_age(age));
         }
         if scenario.has(Feature::SmallWindows) {

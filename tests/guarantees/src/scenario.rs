@@ -1,6 +1,7 @@
 //! The features and parameters that a seed selects.
 
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 use fastrand::Rng;
@@ -211,6 +212,15 @@ impl Scenario {
     pub(crate) fn notices_silence(&self) -> bool {
         let is_plain = self.has(Feature::PlainGrpc) || self.kinds.contains(&Kind::Upload);
         self.has(Feature::Pings) || !Exception::PlainGrpc.waives(Guarantee::Ends, is_plain)
+    }
+
+    /// Returns the range of the servers' `max_connection_age`, in milliseconds.
+    pub(crate) fn connection_age_millis(&self) -> Range<u64> {
+        if self.has(Feature::ShortAges) {
+            40..200
+        } else {
+            300..2000
+        }
     }
 
     pub(crate) fn grace(&self) -> Duration {

@@ -336,11 +336,17 @@ impl Checker<'_> {
         let server_closes =
             has(Feature::ConnectionAgeing) && has(Feature::ShortGrace) && is_held_up;
         // After the grace period, a server waits for its own handlers but not for those of its client.
+        // The calls behind a refused stream fail until its back-off ends.
+        let since = call.started.saturating_sub(2 * MAX_BACKOFF);
+        let length = call.ended().saturating_add(MAX_BACKOFF) - since;
+        let stalled = self.after(since, length) - since - length;
+        let min_age = Duration::from_millis(self.scenario.connection_age_millis().start);
+        let is_refused_twice = has(Feature::ConnectionAgeing) && stalled >= min_age / 2;
         let follows_handover =
             call.is_reverse && has(Feature::ConnectionAgeing) && has(Feature::TaskDelays);
         Exception::AgedConnection.waives(
             Graceful,
-            (server_closes || follows_handover) && !has_started,
+            (server_closes || is_refused_twice || follows_handover) && !has_started,
         ) || Exception::ReverseCall.waives(Graceful, server_closes && call.is_reverse)
     }
 
