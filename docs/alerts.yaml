@@ -7,6 +7,7 @@ groups:
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} cannot reach node {{ $labels.gorums_node_id }}"
+      # With other quorums, replace the right-hand side with the number of failures that leaves none.
       - alert: NoMajority
         expr: >-
           count by (instance) (gorums_client_node_connected == 0 and rate(gorums_client_node_connection_failures_total[1m]) > 0)

@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 
+use super::delay::delayable;
 use super::poll_on_wake::PollOnWake;
 
 /// The background tasks of a manager or a node: connections and detached calls.
@@ -64,7 +65,7 @@ impl Tasks {
 
     /// Runs `task` until it completes or the group is closed.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
-        self.spawn_boxed(task.boxed())
+        self.spawn_boxed(delayable(task).boxed())
     }
 
     /// Spawns a boxed future, so that tokio's task code is instantiated only once.
@@ -78,7 +79,7 @@ impl Tasks {
             })
             .await;
         };
-        self.runtime.spawn(until_closed).abort_handle()
+        self.runtime.spawn(delayable(until_closed)).abort_handle()
     }
 
     /// Like [`spawn`](Self::spawn), but polls `task` once before it returns.

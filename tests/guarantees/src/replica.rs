@@ -65,6 +65,7 @@ impl Replica {
                     call: id,
                     node,
                     process: self.process,
+                    connection: ctx.peer_address().map(|source| source.port().into()),
                     started: self.world.now(),
                     end: None,
                     is_cancelled: false,
@@ -139,7 +140,10 @@ impl Handler<'_> {
             self.record(RunEnd::Panicked);
             // Skips the panic hook, which counts every other panic as a violation.
             resume_unwind(Box::new("planned panic"))
-        } else if self.sometimes(Feature::FailingHandlers, 10) {
+        } else if self.sometimes(
+            Feature::FailingHandlers,
+            self.replica.world.scenario.failure_rarity,
+        ) {
             self.record(RunEnd::Failed);
             Err(Status::new(PLANNED_FAILURE, "planned failure"))
         } else {
@@ -232,6 +236,10 @@ impl SimReplica for Replica {
 
     async fn concurrent(&self, ctx: &Context, request: Request) -> Result<Reply, Status> {
         self.reply_once(Kind::Concurrent, ctx, request).await
+    }
+
+    async fn idempotent(&self, ctx: &Context, request: Request) -> Result<Reply, Status> {
+        self.reply_once(Kind::Idempotent, ctx, request).await
     }
 
     async fn aggregate(&self, ctx: &Context, request: Request) -> Result<Reply, Status> {

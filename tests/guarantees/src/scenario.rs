@@ -1,13 +1,18 @@
 //! The features and parameters that a seed selects.
 
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 use fastrand::Rng;
 
+use crate::checks::{Exception, Guarantee};
 use crate::plan::Kind;
 
-pub(crate) const MAX_SERVERS: u32 = 4;
+pub(crate) const MAX_SERVERS: u32 = 7;
+
+/// The max number of servers without [`Feature::LargeClusters`].
+const FEW_SERVERS: u32 = 4;
 
 /// Declares [`Feature`], with the percentage of seeds that switch each one on.
 macro_rules! features {
@@ -27,6 +32,7 @@ features! {
     ReverseCalls: 40,
     NestedCalls: 35,
     Groups: 30,
+    /// Thrifty calls, most of which hedge.
     Hedging: 30,
     Interceptors: 30,
     Metadata: 30,
@@ -47,7 +53,7 @@ features! {
     CancelRest: 20,
     SlowHandlers: 60,
     ReleasingHandlers: 40,
-    FailingHandlers: 20,
+    FailingHandlers: 30,
     PanickingHandlers: 20,
     ConnectionAgeing: 30,
     ShortGrace: 25,
@@ -69,12 +75,35 @@ features! {
     AdmissionControl: 25,
     /// Callers read the responses that arrive after the quorum.
     Rest: 25,
-    Retries: 25,
+    Retries: 35,
     /// Flow control windows of 64 KiB to 1 MiB.
     SmallWindows: 30,
     Compression: 20,
     Lanes: 30,
     MaxLag: 15,
+    /// Tasks are delayed at random when they are spawned or woken.
+    TaskDelays: 60,
+    /// With `ConnectionAgeing`, connections last only tens of milliseconds, on links with little delay.
+    ShortAges: 50,
+    DefaultTimeout: 20,
+    LegacyProtocol: 12,
+    /// Clients connect before their first call.
+    EagerConnect: 40,
+    /// The thrifty calls of a process share their policies.
+    SharedThrifty: 60,
+    LargeClusters: 15,
+    /// Weights and grids decide calls.
+    QuorumSystems: 35,
+    /// One connection is reset, while the others on its link keep working.
+    ConnectionResets: 20,
+    /// One connection loses all further bytes.
+    SilentConnections: 15,
+    /// A host restarts without closing its connections.
+    PowerCuts: 15,
+    /// Once, more calls start than `node_errors()` can buffer.
+    Floods: 2,
+    /// Clients often shut down right after they have started some calls.
+    ShortLivedClients: 25,
 }
 
 impl Feature {
@@ -101,8 +130,11 @@ pub(crate) struct Scenario {
     pub(crate) kinds: Vec<Kind>,
     /// One in this many steps of a handler is slow.
     pub(crate) slowness_rarity: u32,
+    /// One in this many handlers fails.
+    pub(crate) failure_rarity: u32,
     /// One in this many payloads is near a threshold.
     pub(crate) threshold_rarity: u32,
+    pub(crate) default_timeout: Option<Duration>,
     features: Vec<Feature>,
 }
 
@@ -110,7 +142,7 @@ impl Scenario {
     /// Draws the scenario of `seed`, and forces some features on or off.
     pub(crate) fn new(seed: u64, mode: Mode, with: &[Feature], without: &[Feature]) -> Self {
         let mut rng = Rng::with_seed(seed);
-        let (servers, clients) = (rng.u32(1..=MAX_SERVERS), rng.u32(1..=2));
+        let (mut servers, clients) = (rng.u32(1..=FEW_SERVERS), rng.u32(1..=2));
         // Some faults show only in the absence of other traffic, so many seeds use one or two kinds of calls.
         let mut kinds = Kind::ALL.to_vec();
         rng.shuffle(&mut kinds);
@@ -123,9 +155,29 @@ impl Scenario {
                 features.push(feature);
             }
         }
-        if features.contains(&Feature::PlainGrpc) {
-            features.retain(|&feature| feature != Feature::ReverseCalls);
+        for (feature, excluded) in [
+            (Feature::PlainGrpc, Feature::LegacyProtocol),
+            (Feature::PlainGrpc, Feature::ReverseCalls),
+            (Feature::LegacyProtocol, Feature::ReverseCalls),
+        ] {
+            if features.contains(&feature) {
+                features.retain(|&feature| feature != excluded);
+            }
         }
+        // Reconnecting that often for minutes would take too much processor time.
+        if features.contains(&Feature::ShortAges) && features.contains(&Feature::ConnectionAgeing) {
+            features.retain(|&it| it != Feature::IdlePeriods || with.contains(&it));
+        } else {
+            features.retain(|&feature| feature != Feature::ShortAges);
+        }
+        let many_servers = rng.u32(FEW_SERVERS + 1..=MAX_SERVERS);
+        if features.contains(&Feature::LargeClusters) {
+            servers = many_servers;
+        }
+        let default_timeout = Duration::from_millis(match mode {
+            Mode::Simulated => 100 << rng.u32(..8),
+            Mode::Real => 20 << rng.u32(..4),
+        });
         Self {
             seed,
             mode,
@@ -133,7 +185,11 @@ impl Scenario {
             clients,
             kinds,
             slowness_rarity: rng.u32(1..=4),
+            failure_rarity: 2 << rng.u32(..3),
             threshold_rarity: 1 << rng.u32(..4),
+            default_timeout: features
+                .contains(&Feature::DefaultTimeout)
+                .then_some(default_timeout),
             features,
         }
     }
@@ -150,6 +206,21 @@ impl Scenario {
     /// Returns whether a node may lead to a server with another id.
     pub(crate) fn may_misroute(&self) -> bool {
         self.has(Feature::Aliases) || self.has(Feature::StaleDns)
+    }
+
+    /// Returns whether clients notice a silent connection on their own.
+    pub(crate) fn notices_silence(&self) -> bool {
+        let is_plain = self.has(Feature::PlainGrpc) || self.kinds.contains(&Kind::Upload);
+        self.has(Feature::Pings) || !Exception::PlainGrpc.waives(Guarantee::Ends, is_plain)
+    }
+
+    /// Returns the range of the servers' `max_connection_age`, in milliseconds.
+    pub(crate) fn connection_age_millis(&self) -> Range<u64> {
+        if self.has(Feature::ShortAges) {
+            40..200
+        } else {
+            300..2000
+        }
     }
 
     pub(crate) fn grace(&self) -> Duration {

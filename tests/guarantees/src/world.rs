@@ -6,22 +6,26 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use futures::future::join_all;
+use gorums_runtime::errors::NodeErrors;
+use gorums_runtime::simulation::delayable;
 use tokio::runtime::Handle;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, unconstrained};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::caller::{self, Target};
+use crate::delays::Delays;
 use crate::faults;
 use crate::history::{CallEnd, History};
 use crate::network::{Host, MAX_TRANSIT, Network};
 use crate::payload::Budget;
-use crate::plan::Plan;
+use crate::plan::{Plan, lanes};
 use crate::process::Process;
 use crate::scenario::{Feature, Mode, Scenario};
 
 pub(crate) struct World {
     pub(crate) scenario: Scenario,
+    pub(crate) delays: Delays,
     start: Instant,
     /// Cancelled once all servers listen. Earlier connection attempts wait, so that none is refused without a fault.
     pub(crate) booted: CancellationToken,
@@ -36,11 +40,12 @@ pub(crate) struct World {
 }
 
 impl World {
-    pub(crate) async fn start(scenario: Scenario) -> Arc<Self> {
+    pub(crate) async fn start(scenario: Scenario, delays: Delays) -> Arc<Self> {
         let mut rng = Rng::with_seed(scenario.seed).fork();
         let network = Network::new(&scenario, &mut rng);
         let hosts = network.hosts.clone();
         let world = Arc::new(Self {
+            delays,
             start: Instant::now(),
             booted: CancellationToken::new(),
             rng: Mutex::new(rng),
@@ -53,9 +58,12 @@ impl World {
             scenario,
         });
         for host in hosts {
+            // The servers come first.
+            if matches!(host, Host::Client(_)) {
+                world.booted.cancel();
+            }
             Process::start(&world, host).await;
         }
-        world.booted.cancel();
         world
     }
 
@@ -63,13 +71,32 @@ impl World {
     pub(crate) async fn run_workload(self: &Arc<Self>) {
         let mut rng = self.rng();
         let (mut calls, mut faults) = (JoinSet::new(), JoinSet::new());
-        let max_gap_millis = 8 << rng.u32(..9);
+        // Calls have to be frequent to meet the handovers of short-lived connections.
+        let max_gap_millis = 8
+            << rng.u32(if self.has(Feature::ShortAges) {
+                2..5
+            } else {
+                0..9
+            });
         let steps_per_fault = rng.u32(2..10);
-        for _ in 0..rng.u32(5..40) {
+        let steps = rng.u32(5..40);
+        let flood_step = rng.u32(..steps);
+        for step in 0..steps {
             if rng.u32(..steps_per_fault) == 0 {
                 faults.spawn(faults::inject(Arc::clone(self)));
             }
-            self.start_calls(&mut calls).await;
+            // A fault or a connection's GOAWAY may also come before the first call.
+            if step == 0 && rng.bool() {
+                sleep(self.duration(2000)).await;
+            }
+            let is_flood = step == flood_step && self.has(Feature::Floods);
+            if let Some(host @ Host::Client(_)) = self.start_calls(&mut calls, is_flood).await
+                && self
+                    .scenario
+                    .sometimes(Feature::ShortLivedClients, 3, &mut rng)
+            {
+                faults.spawn(faults::restart_soon(Arc::clone(self), host));
+            }
             let is_idle = self.scenario.sometimes(Feature::IdlePeriods, 4, &mut rng);
             sleep(self.duration(if is_idle { 60_000 } else { max_gap_millis })).await;
         }
@@ -77,24 +104,34 @@ impl World {
         self.expect("all calls end", calls.join_all()).await;
     }
 
-    /// Starts some calls in one process.
-    async fn start_calls(self: &Arc<Self>, calls: &mut JoinSet<CallEnd>) {
+    /// Starts some calls in one process, and returns its host.
+    async fn start_calls(
+        self: &Arc<Self>,
+        calls: &mut JoinSet<CallEnd>,
+        is_flood: bool,
+    ) -> Option<Host> {
         let mut rng = self.rng();
         let mut callers = self.running();
         callers.retain(|process| !self.restarting().contains(&process.host));
         callers.retain(|process| !Target::all(self, process).is_empty());
-        let Some(process) = rng.choice(callers) else {
-            return;
-        };
+        let process = rng.choice(callers)?;
         let is_burst = self.scenario.sometimes(Feature::Bursts, 8, &mut rng);
-        let count = rng.u32(1..=if is_burst { 80 } else { 4 });
-        for (target, plan) in (0..count).filter_map(|_| caller::draw(self, &process)) {
+        let count = if is_flood {
+            rng.usize(NodeErrors::CAPACITY..3 * NodeErrors::CAPACITY)
+        } else {
+            rng.usize(1..=if is_burst { 80 } else { 4 })
+        };
+        for (target, mut plan) in (0..count).filter_map(|_| caller::draw(self, &process)) {
+            if is_flood {
+                plan.shrink();
+            }
             // The first poll sends the call, so calls are sent in the order of their ids.
             let mut call = caller::call(self, &process, target, plan, None);
-            if futures::poll!(&mut call).is_pending() {
-                calls.spawn(call);
+            if futures::poll!(unconstrained(&mut call)).is_pending() {
+                calls.spawn(delayable(call));
             }
         }
+        Some(process.host)
     }
 
     /// Checks that every process reaches all of its peers again, and that background work ends.
@@ -132,9 +169,15 @@ impl World {
             } else {
                 self.scenario.servers
             };
-            let plan = Plan::probe(&self.scenario, peers as usize);
-            succeeded &=
-                caller::call(self, process, target, plan, None).await == CallEnd::Completed;
+            if target.nodes.size() < peers as usize {
+                succeeded = false;
+                continue;
+            }
+            for &lane in lanes(&self.scenario) {
+                let plan = Plan::probe(&self.scenario, peers as usize, lane);
+                let call = caller::call(self, process, target.clone(), plan, None);
+                succeeded &= call.await == CallEnd::Completed;
+            }
         }
         succeeded
     }
@@ -157,9 +200,20 @@ impl World {
         .await;
     }
 
+    /// Adds the stalls and the failed connections to the history.
+    pub(crate) fn complete_history(&self) {
+        faults::record_connections(self);
+        let stalls = self.delays.stalls().into_iter();
+        self.history().stalls = stalls
+            .map(|stall| self.time_of(stall.start)..self.time_of(stall.end))
+            .collect();
+    }
+
     /// Records a violation unless `future` completes.
     async fn expect(&self, what: &str, future: impl Future) {
         let limit = Duration::from_secs(match self.scenario.mode {
+            // A run that has already failed must not keep reconnecting for long.
+            _ if !self.history().violations.is_empty() => 20,
             Mode::Simulated => 600,
             Mode::Real => 60,
         });
@@ -192,6 +246,10 @@ impl World {
 
     pub(crate) fn now(&self) -> Duration {
         self.start.elapsed()
+    }
+
+    pub(crate) fn time_of(&self, instant: Instant) -> Duration {
+        instant - self.start
     }
 
     pub(crate) fn rng(&self) -> Rng {

@@ -26,7 +26,7 @@ use crate::client::options::StragglerPolicy;
 use crate::net::channel::Channels;
 use crate::net::dial::Backoff;
 use crate::observe::telemetry;
-use crate::rpc::status::bounded;
+use crate::rpc::status::{bounded, could_not_connect};
 use crate::rpc::{Deadline, NodeId, claimed_id};
 use crate::util::{Mutex, PollOnWake};
 use crate::wire::{
@@ -36,6 +36,9 @@ use crate::wire::{
 
 /// The time after which a stream without response headers counts as connected.
 const ASSUME_ACCEPTED_AFTER: Duration = Duration::from_millis(250);
+
+/// The minimum time between two streams that follow a GOAWAY. The old stream carries the calls meanwhile.
+const MIN_DRAIN_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Opens the streams to one node, delivers their replies, and fails their calls when they break.
 pub(super) struct Driver {
@@ -52,6 +55,10 @@ pub(super) struct Driver {
     /// Whether this is the default lane, which determines the node's connectivity.
     is_default_lane: bool,
     pub(super) fallback: Option<Fallback>,
+    /// The latest stream whose end left no message behind.
+    pub(super) emptied: Mutex<Option<StreamNumber>>,
+    /// The earliest time at which the next stream may start to drain.
+    next_drain: Mutex<Option<Instant>>,
     /// Notified when a stream has ended.
     ended: Notify,
     /// Notified when a draining stream has ended.
@@ -65,9 +72,9 @@ pub(super) struct Driver {
 /// A named lane's access to the stream of the default lane.
 pub(super) struct Fallback {
     pub(super) default: Arc<Driver>,
-    /// Whether the lane has sent messages on the default stream since its last barrier. Locked while
-    /// sending, so that a barrier cannot overtake one of them.
-    pub(super) needs_barrier: Mutex<bool>,
+    /// The latest default stream that may carry messages of the lane. Locked while a message is
+    /// sent, cancelled or moved, so that these do not overlap.
+    pub(super) last_used: Mutex<Option<StreamNumber>>,
 }
 
 impl Driver {
@@ -100,6 +107,8 @@ impl Driver {
             blocked: BlockedNotice::default(),
             rejections: Rejections::default(),
             earlier: Notify::new(),
+            emptied: Mutex::default(),
+            next_drain: Mutex::default(),
             ended: Notify::new(),
             drained: Notify::new(),
             moved: Notify::new(),
@@ -190,6 +199,12 @@ impl Driver {
         decided_at: Option<Instant>,
     ) {
         let timer = self.state.lock().detach(number, deadline, decided_at);
+        self.update_timer(timer);
+    }
+
+    /// Applies a change to the stragglers' expiry timer.
+    #[inline]
+    pub(super) fn update_timer(self: &Arc<Self>, timer: TimerChange) {
         match timer {
             TimerChange::Same => {}
             TimerChange::Earlier => self.earlier.notify_one(),
@@ -222,17 +237,17 @@ impl Driver {
 
     /// Opens `stream`, and delivers the messages on it until it ends.
     async fn run(self: &Arc<Self>, stream: StreamNumber) -> StreamEnd {
-        if let Some(fallback) = &self.fallback
-            && let Err(end) = fallback.leave().await
-        {
-            return end;
-        }
         let follows = self.state.lock().has_draining();
         let goaway = self.opener.channels.goaway();
         let start = Instant::now();
         let body = QueueBody::new(Arc::clone(&self.state), stream);
         let (mut reverse, replies) = self.reverse_calls().unzip();
-        let mut opening = pin!(self.opener.open(body, replies, stream, follows));
+        let mut opening = pin!(async {
+            match &self.fallback {
+                Some(fallback) => fallback.open(self, body, stream, follows).await,
+                None => self.opener.open(body, replies, stream, follows, None).await,
+            }
+        });
         let (opened, is_recorded) = tokio::select! {
             biased;
             opened = &mut opening => (opened, false),
@@ -244,17 +259,13 @@ impl Driver {
         let OpenedStream {
             messages,
             keepalive,
+            connection,
             server,
             is_extended,
             may_be_followed,
         } = match opened {
             Ok(opened) => opened,
-            Err(end) => {
-                return match &self.fallback {
-                    Some(fallback) => fallback.check_support(end),
-                    None => end,
-                };
-            }
+            Err(end) => return end,
         };
         if let Some(reverse) = &mut reverse {
             reverse.set_extended(is_extended);
@@ -276,6 +287,7 @@ impl Driver {
             stream,
             messages,
             keepalive,
+            connection,
             server,
             opened,
             reverse,
@@ -312,6 +324,12 @@ impl Driver {
         let driver = Arc::clone(self);
         AbortOnDrop::new(self.info.tasks.spawn(async move {
             goaway.await;
+            // A node that retires each connection at once must not cause a tight loop.
+            let earliest = *driver.next_drain.lock();
+            if let Some(earliest) = earliest.filter(|at| *at > Instant::now()) {
+                tokio::time::sleep_until(earliest).await;
+            }
+            *driver.next_drain.lock() = Some(Instant::now() + MIN_DRAIN_INTERVAL);
             let next = driver.call_ids.streams().next();
             let needs_open = driver.state.lock().start_drain(stream, next);
             driver.open_if(needs_open);
@@ -333,26 +351,28 @@ impl Driver {
     fn reverse_calls(&self) -> Option<(ReverseCalls, ReverseBody)> {
         let (service, capacity) = (self.options.reverse.clone()?, self.options.queue);
         let (sender, replies) = ReverseBody::new();
-        let node = self.info.id;
+        let node = &self.info;
         Some((ReverseCalls::new(service, node, capacity, sender), replies))
     }
 
     /// Delivers a message to its call, or records it if no call is waiting. Adds the caller's waker
-    /// to `woken`.
+    /// to `woken`. Returns `true` if the message answers a request.
     #[inline]
     pub(super) fn deliver(
         &self,
         message: &StreamMessage<'_>,
         arrival: &Arrival,
         woken: &mut Vec<Waker>,
-    ) {
+    ) -> bool {
         let answer = self.state.lock().answer(message, arrival, woken);
+        let is_reply = !matches!(answer, Answer::Unexpected);
         match answer {
             Answer::Only(request) => request.answer(message, arrival, woken),
             Answer::Delivered => {}
             Answer::Late(request) => self.observe_late(&request, message, arrival),
             Answer::Unexpected => self.observe_unexpected(message, arrival),
         }
+        is_reply
     }
 
     /// Records the outcome of a straggler.
@@ -392,7 +412,10 @@ impl Driver {
     /// Fails the calls on `stream`, which has ended. Messages enqueued from now on are for the next stream.
     fn fail_stream(self: &Arc<Self>, end: &StreamEnd, stream: StreamNumber) {
         // The end of a draining stream does not affect back-off or connectivity.
-        let is_current = self.state.lock().queue().stream() == stream;
+        let (is_current, had_draining) = {
+            let state = self.state.lock();
+            (state.queue().stream() == stream, state.has_draining())
+        };
         if is_current {
             let is_reported = self.failures.record(end);
             let reason = bounded(self.info.explain(end.status.clone()));
@@ -430,6 +453,14 @@ impl Driver {
         }
         self.open_if(needs_open);
         if is_current {
+            if !needs_open.0 && !had_draining {
+                let mut emptied = self.emptied.lock();
+                *emptied = emptied.max(Some(stream));
+            }
+            // Not during the back-off, or each call would try a lane again.
+            if !matches!(end.action, BackoffAction::None) || could_not_connect(&end.status) {
+                self.opener.recheck_lane_support();
+            }
             self.ended.notify_one();
         } else {
             self.drained.notify_waiters();

@@ -2,7 +2,6 @@
 
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -10,17 +9,17 @@ use bytes::Bytes;
 use http::header::{CONTENT_TYPE, TE};
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, Version};
 use http_body::Frame;
+use tokio::sync::{oneshot, watch};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::body::Body;
 use tonic::{Code, Status};
-use tower::ServiceExt;
 
 use super::keepalive::{self, KeepaliveMonitor};
 use super::reconnect::{BackoffAction, StreamEnd, broken};
 use super::shared_state::SharedState;
 use crate::client::node_state::DISCONNECTED;
 use crate::client::options::MessageOptions;
-use crate::net::channel::{Channels, send};
+use crate::net::channel::{Channels, ConnectionHandle, send};
 use crate::rpc::{Deadline, MessageSize, ServerId, status};
 use crate::util::Mutex;
 use crate::wire::{
@@ -40,16 +39,25 @@ pub(super) struct Opener {
     client: Option<ClientId>,
     /// The default lane's client id, if this is a named lane of a client that sends a node id.
     lane_of: Option<ClientId>,
-    /// Whether the node announced support for lanes on the latest stream.
-    supports_lanes: AtomicBool,
-    /// The idle timeout negotiated on the latest stream.
-    idle_timeout: Mutex<Option<Duration>>,
+    /// Whether the node supports lanes. Also notified when a stream has opened or failed.
+    pub(super) lanes: watch::Sender<LaneSupport>,
+    /// The idle timeout negotiated on the latest stream of any lane.
+    idle_timeout: Arc<Mutex<Option<Duration>>>,
+}
+
+/// The client's knowledge of a node's support for lanes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LaneSupport {
+    Unknown,
+    Yes,
+    No,
 }
 
 /// A stream that the node has accepted.
 pub(super) struct OpenedStream {
     pub(super) messages: MessageReader,
     pub(super) keepalive: KeepaliveMonitor,
+    pub(super) connection: ConnectionHandle,
     pub(super) server: Option<ServerId>,
     /// Whether the node supports the extensions of the protocol.
     pub(super) is_extended: bool,
@@ -69,8 +77,8 @@ impl Opener {
             options,
             client: ClientId::random(),
             lane_of: None,
-            supports_lanes: AtomicBool::new(false),
-            idle_timeout: Mutex::default(),
+            lanes: watch::Sender::new(LaneSupport::Unknown),
+            idle_timeout: Arc::default(),
         }
     }
 
@@ -79,6 +87,7 @@ impl Opener {
     pub(super) fn new_lane(&self, channels: Channels, is_linked: bool) -> Self {
         Self {
             lane_of: self.client.clone().filter(|_| is_linked),
+            idle_timeout: Arc::clone(&self.idle_timeout),
             ..Self::new(channels, None, Arc::clone(&self.options))
         }
     }
@@ -87,29 +96,36 @@ impl Opener {
         self.reverse_stream.is_some()
     }
 
-    /// Returns `true` if lanes can be linked to this opener's streams.
-    pub(super) fn supports_lanes(&self) -> bool {
-        self.client.is_some()
-            && !self.options.is_legacy
-            && self.supports_lanes.load(Ordering::Relaxed)
+    /// Records whether the node supports lanes. They also need a client id and the current protocol.
+    pub(super) fn set_lane_support(&self, support: LaneSupport) {
+        let can_link = self.client.is_some() && !self.options.is_legacy;
+        self.lanes
+            .send_replace(if can_link { support } else { LaneSupport::No });
     }
 
-    pub(super) fn set_supports_lanes(&self, supported: bool) {
-        self.supports_lanes.store(supported, Ordering::Relaxed);
+    /// Forgets that the node lacks lanes, because the next stream may reach a newer server.
+    pub(super) fn recheck_lane_support(&self) {
+        let support = *self.lanes.borrow();
+        self.set_lane_support(match support {
+            LaneSupport::Yes => LaneSupport::Yes,
+            _ => LaneSupport::Unknown,
+        });
     }
 
     /// Opens a stream that sends `body`, and `replies` to reverse calls. `follows` tells the server
-    /// that the previous stream is draining and must not be aborted.
+    /// that the previous stream is draining and must not be aborted. With `held`, no message is
+    /// sent until that completes.
     pub(super) async fn open(
         &self,
         body: QueueBody<SharedState>,
         replies: Option<ReverseBody>,
         stream: StreamNumber,
         follows: bool,
+        held: Option<oneshot::Receiver<()>>,
     ) -> Result<OpenedStream, StreamEnd> {
         let fails = |status| StreamEnd::new(status, BackoffAction::Increase);
         if let Some(reverse_stream) = &self.reverse_stream {
-            return reverse_stream.open(body).map_err(fails);
+            return reverse_stream.open(body, &self.channels).map_err(fails);
         }
         let headers = self.headers(stream);
         let path = if self.lane_of.is_some() {
@@ -125,7 +141,13 @@ impl Opener {
         ready.map_err(|error| {
             StreamEnd::new(status::unavailable(error.into()), BackoffAction::None)
         })?;
-        let mut request = Request::new(Body::new(body));
+        let mut request = Request::new(match held {
+            Some(held) => Body::new(HeldBody {
+                held: Some(held),
+                body: Body::new(body),
+            }),
+            None => Body::new(body),
+        });
         *request.method_mut() = Method::POST;
         *request.version_mut() = Version::HTTP_2;
         *request.uri_mut() = Uri::from_static(path);
@@ -150,7 +172,11 @@ impl Opener {
         if let Some(status) = status::failure(&head.headers) {
             return Err(self.refused(status));
         }
-        self.set_supports_lanes(head.headers.contains_key(LANES));
+        self.set_lane_support(if head.headers.contains_key(LANES) {
+            LaneSupport::Yes
+        } else {
+            LaneSupport::No
+        });
         if let Some(negotiated) = self.compressor().negotiate(&head.headers) {
             compressor.get_or_init(|| negotiated);
         }
@@ -163,6 +189,8 @@ impl Opener {
             )
             .with_decompressor(self.decompressor()),
             keepalive,
+            // A lane opens one stream at a time, so the latest connection carries this one.
+            connection: self.channels.connection(),
             server,
             is_extended: head.headers.contains_key(EXTENSIONS),
             may_be_followed: head.headers.contains_key(FOLLOWS),
@@ -226,14 +254,15 @@ impl Opener {
     }
 
     /// Waits for the response headers, for at most the previously negotiated idle timeout. Without
-    /// one there is no limit, because Go servers send headers only with their first reply.
+    /// one, only a silent connection ends the wait, because Go servers send headers only with their
+    /// first reply.
     async fn with_idle_timeout<T>(&self, opened: impl Future<Output = T>) -> Result<T, Status> {
         let timeout = *self.idle_timeout.lock();
         let Some(timeout) = timeout else {
             return Ok(opened.await);
         };
         tokio::time::timeout(timeout, opened).await.map_err(|_| {
-            self.channels.abort();
+            self.channels.connection().abort();
             Status::unavailable(format!("the node did not open a stream within {timeout:?}"))
         })
     }
@@ -247,6 +276,30 @@ impl Opener {
             _ => BackoffAction::Increase,
         };
         StreamEnd::new(self.broken(status), action)
+    }
+}
+
+/// A body that starts when `held` completes, and is empty if its sender is dropped.
+struct HeldBody {
+    held: Option<oneshot::Receiver<()>>,
+    body: Body,
+}
+
+impl http_body::Body for HeldBody {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        if let Some(held) = &mut self.held {
+            if ready!(Pin::new(held).poll(cx)).is_err() {
+                self.body = Body::empty();
+            }
+            self.held = None;
+        }
+        Pin::new(&mut self.body).poll_frame(cx)
     }
 }
 
@@ -283,7 +336,11 @@ impl ReverseStream {
     /// # Errors
     ///
     /// Fails if the client's stream has ended.
-    pub(super) fn open(&self, body: QueueBody<SharedState>) -> Result<OpenedStream, Status> {
+    pub(super) fn open(
+        &self,
+        body: QueueBody<SharedState>,
+        channels: &Channels,
+    ) -> Result<OpenedStream, Status> {
         let requests = &mut *self.requests.lock();
         let sender = requests.take().ok_or_else(Self::gone)?;
         sender.send(Box::new(body)).map_err(|_| Self::gone())?;
@@ -291,6 +348,7 @@ impl ReverseStream {
         Ok(OpenedStream {
             messages: MessageReader::new(Body::new(until_gone), 0),
             keepalive: KeepaliveMonitor::negotiated(&HeaderMap::new()),
+            connection: channels.connection(),
             is_extended: self.is_extended,
             may_be_followed: false,
             server: None,

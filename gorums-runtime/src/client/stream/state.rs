@@ -690,5 +690,6 @@ impl Arrival {
     }
 }
 
+mod hand_over;
 #[cfg(test)]
 mod tests;

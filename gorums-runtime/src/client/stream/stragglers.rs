@@ -32,8 +32,8 @@ pub(super) struct Stragglers {
 #[derive(Debug)]
 struct Straggler {
     number: CallNumber,
+    deadline: Deadline,
     /// When the call was decided, if the policy needs to know.
-    #[cfg_attr(not(feature = "metrics"), expect(dead_code))]
     since: Option<Instant>,
 }
 
@@ -74,6 +74,13 @@ impl Stragglers {
             .since
     }
 
+    /// Returns the deadline and decision time of each straggler, and possibly of some that have ended.
+    pub(super) fn times(&self) -> impl Iterator<Item = (CallNumber, (Deadline, Option<Instant>))> {
+        self.oldest_first
+            .iter()
+            .map(|it| (it.number, (it.deadline, it.since)))
+    }
+
     /// Adds a call that was decided.
     #[inline]
     pub(super) fn begin(
@@ -84,7 +91,11 @@ impl Stragglers {
     ) -> TimerChange {
         self.len += 1;
         let since = self.policy.since(decided_at);
-        self.oldest_first.push_back(Straggler { number, since });
+        self.oldest_first.push_back(Straggler {
+            number,
+            deadline,
+            since,
+        });
         let expiry = self.policy.expiry(since, deadline);
         self.expiries
             .extend(expiry.map(|at| Reverse((at, number, deadline.instant()))));

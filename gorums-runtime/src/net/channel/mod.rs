@@ -3,13 +3,15 @@
 mod h2_client;
 mod retry;
 mod sanitize;
+mod tonic_channel;
 
 pub(crate) use retry::send;
 pub(crate) use sanitize::sanitize_response;
+pub(crate) use tonic_channel::Channel;
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use futures::FutureExt;
 use http::HeaderValue;
@@ -17,14 +19,14 @@ use http::uri::Authority;
 use hyper_util::rt::TokioIo;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tonic::Status;
-use tonic::transport::Channel;
 
 use self::h2_client::{H2Client, MAX_RESET_STREAMS};
 use crate::net::dial::{ConnectionOptions, PrefacedIo, Reconnector};
 use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::{Address, Deadline, ExpectedPeer, NodeAddress, ServerId, Transport, status};
-use crate::util::{MAX_TIMER, Mutex, RwLock, Tasks, debug_fields};
+use crate::util::{Flag, MAX_TIMER, Mutex, RwLock, Tasks, debug_fields};
 
 /// The channels to one node. Clones share them, even after the node's address changes.
 #[derive(Clone, Debug)]
@@ -63,12 +65,12 @@ impl Channels {
     }
 
     /// Returns channels to the same address with connections of their own. The back-off and the
-    /// server's identity stay shared, and aborting either side closes the connections of both.
+    /// server's identity stay shared.
     pub(crate) fn fork(&self) -> Self {
         let parent = self.target();
         let endpoint = Endpoint {
             h2_client: parent.endpoint.h2_client.as_ref().map(H2Client::fork),
-            on_goaway: watch::Sender::new(()),
+            main: Arc::default(),
             ..parent.endpoint.clone()
         };
         let target = Target {
@@ -194,10 +196,50 @@ impl Channels {
         Ok(server)
     }
 
-    /// Aborts the connections to an unresponsive node. The next request reconnects.
-    pub(crate) fn abort(&self) {
-        self.target().endpoint.attempts.abort();
+    /// Lets the main channel's connection close once it is unused. The next request reconnects.
+    pub(crate) fn disconnect(&self) {
+        let mut target = self.0.target.write();
+        *target = Arc::new(Target {
+            channel: target.endpoint.channel_lazy(),
+            bulk: target.bulk.clone(),
+            endpoint: target.endpoint.clone(),
+            server: Arc::clone(&target.server),
+        });
     }
+
+    /// Returns a handle to the latest connection of the main channel.
+    pub(crate) fn connection(&self) -> ConnectionHandle {
+        let endpoint = &self.target().endpoint;
+        ConnectionHandle {
+            attempts: endpoint.attempts.clone(),
+            abort: endpoint.main.abort.lock().clone(),
+        }
+    }
+}
+
+/// A handle that can abort one connection.
+#[derive(Debug)]
+pub(crate) struct ConnectionHandle {
+    attempts: Reconnector,
+    abort: Weak<Flag>,
+}
+
+impl ConnectionHandle {
+    /// Aborts the connection, because the node does not respond on it. The next request reconnects.
+    pub(crate) fn abort(&self) {
+        if let Some(abort) = self.abort.upgrade() {
+            self.attempts.abort_one(&abort);
+        }
+    }
+}
+
+/// The facts about the main channel's connections that tonic does not report.
+#[derive(Debug, Default)]
+struct MainConnection {
+    /// Notified of each GOAWAY.
+    on_goaway: watch::Sender<()>,
+    /// The abort signal of the latest connection.
+    abort: Mutex<Weak<Flag>>,
 }
 
 /// The address and settings from which a node's channels are created.
@@ -210,8 +252,7 @@ pub(crate) struct Endpoint {
     /// The faster client for unary calls, if the options allow it.
     h2_client: Option<H2Client>,
     expected_peer: ExpectedPeer,
-    /// Notified of each GOAWAY, except on the bulk channel.
-    on_goaway: watch::Sender<()>,
+    main: Arc<MainConnection>,
 }
 
 impl Endpoint {
@@ -223,7 +264,7 @@ impl Endpoint {
     ) -> Result<Self, tonic::transport::Error> {
         let origin = uri(address, options.scheme());
         let attempts = Reconnector::new(address, options, tasks.clone());
-        let mut endpoint = Channel::builder(destination(&origin, options))
+        let mut endpoint = tonic::transport::Channel::builder(destination(&origin, options))
             .origin(origin.clone())
             .max_frame_size(MAX_FRAME_BYTES)
             .http2_max_concurrent_reset_streams(MAX_RESET_STREAMS)
@@ -254,7 +295,7 @@ impl Endpoint {
                 .then(|| options.window(Transport::Grpc)),
             h2_client,
             expected_peer: options.expected_peer(address.id),
-            on_goaway: watch::Sender::new(()),
+            main: Arc::default(),
         })
     }
 
@@ -264,12 +305,10 @@ impl Endpoint {
             h2_client.ready().await?;
             return Ok(self.connect_lazy());
         }
-        let channel = self
-            .endpoint
-            .connect_with_connector(self.service(Some(self.on_goaway.clone())))
-            .await;
+        let (service, retired) = self.service(Some(Arc::clone(&self.main)));
+        let channel = self.endpoint.connect_with_connector(service).await;
         let channel = channel.map_err(|error| status::unavailable(error.into()))?;
-        Ok(self.channels(channel))
+        Ok(self.channels(Channel::new(channel, retired)))
     }
 
     /// Returns channels that connect on first use.
@@ -279,8 +318,8 @@ impl Endpoint {
 
     /// Returns a channel that connects when it is first used.
     fn channel_lazy(&self) -> Channel {
-        self.endpoint
-            .connect_with_connector_lazy(self.service(Some(self.on_goaway.clone())))
+        let (service, retired) = self.service(Some(Arc::clone(&self.main)));
+        Channel::new(self.endpoint.connect_with_connector_lazy(service), retired)
     }
 
     /// Returns a channel for bulk transfers that connects on first use.
@@ -289,7 +328,8 @@ impl Endpoint {
         if let Some(window) = self.bulk_window {
             endpoint = with_window(endpoint, window);
         }
-        endpoint.connect_with_connector_lazy(self.service(None))
+        let (service, retired) = self.service(None);
+        Channel::new(endpoint.connect_with_connector_lazy(service), retired)
     }
 
     fn channels(&self, channel: Channel) -> Channels {
@@ -298,7 +338,7 @@ impl Endpoint {
 
     /// Returns a future that completes at the next GOAWAY.
     fn goaway(&self) -> impl Future<Output = ()> + Send + use<> {
-        let mut on_goaway = self.on_goaway.subscribe();
+        let mut on_goaway = self.main.on_goaway.subscribe();
         async move {
             if on_goaway.changed().await.is_err() {
                 // There will be no more connections.
@@ -307,21 +347,32 @@ impl Endpoint {
         }
     }
 
-    /// Returns a connector for tonic that reports GOAWAY to `on_goaway`. With `None`, its connections are for bulk
-    /// transfers.
-    fn service(&self, on_goaway: Option<watch::Sender<()>>) -> impl ConnectService {
+    /// Returns a connector for tonic that reports to `main`, and the retirement signal of its latest connection. With
+    /// `None`, its connections are for bulk transfers.
+    fn service(
+        &self,
+        main: Option<Arc<MainConnection>>,
+    ) -> (impl ConnectService, watch::Sender<CancellationToken>) {
         let attempts = self.attempts.clone();
-        tower::service_fn(move |_: http::Uri| {
-            let (attempts, on_goaway) = (attempts.clone(), on_goaway.clone());
+        let latest = watch::Sender::new(CancellationToken::new());
+        let signal = latest.clone();
+        let service = tower::service_fn(move |_: http::Uri| {
+            let retired = CancellationToken::new();
+            latest.send_replace(retired.clone());
+            let (attempts, main) = (attempts.clone(), main.clone());
             async move {
-                let connection = attempts.connect().await?;
-                Ok(TokioIo::new(match on_goaway {
-                    Some(on_goaway) => connection.notify_goaway(on_goaway),
+                let connection = attempts.connect().await?.notify_retired(retired);
+                Ok(TokioIo::new(match main {
+                    Some(main) => {
+                        *main.abort.lock() = Arc::downgrade(connection.abort_signal());
+                        connection.notify_goaway(main.on_goaway.clone())
+                    }
                     None => connection.for_bulk(),
                 }))
             }
             .boxed()
-        })
+        });
+        (service, signal)
     }
 }
 

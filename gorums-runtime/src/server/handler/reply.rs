@@ -18,7 +18,7 @@ use super::time_limit::HandlerTimeout;
 use crate::rpc::status::{sendable, shortened};
 use crate::rpc::{AnyMessage, Deadline, MessageSize, MethodDescriptor};
 use crate::server::limits::{QuotaGuard, Reservation};
-use crate::util::{Mutex, catch_panic, debug_fields};
+use crate::util::{Mutex, catch_panic, debug_fields, delayable};
 use crate::wire::{
     ByteBudget, CallNumber, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyTo, RpcStatus,
 };
@@ -156,6 +156,7 @@ pub(crate) struct ReplyStream {
     replies: mpsc::Receiver<BufferedReply>,
     context: Context,
     limit: Option<HandlerTimeout>,
+    shared: Arc<ServerShared>,
     /// Keeps the byte budget of the client's address alive.
     _quota: QuotaGuard,
 }
@@ -178,16 +179,17 @@ impl ReplyStream {
         let handler = shared.count_if_cancelled(&context, handler);
         let handler = guarded(context.method(), handler);
         // A separate task lets the handler run even while the client is not reading.
-        shared.handlers.spawn(async move {
+        shared.handlers.spawn(delayable(async move {
             if let Err(status) = handler.await {
                 // Fails only if the call was cancelled.
                 let _ = sender.send((Err(status), None)).await;
             }
-        });
+        }));
         Self {
             replies,
             context,
             limit: limit.map(HandlerTimeout::new),
+            shared: Arc::clone(shared),
             _quota: quota,
         }
     }
@@ -213,7 +215,7 @@ impl Stream for ReplyStream {
 
 impl Drop for ReplyStream {
     fn drop(&mut self) {
-        self.context.cancel();
+        self.context.disconnect(&self.shared.orphans);
     }
 }
 

@@ -18,8 +18,8 @@ use crate::client::nested::BlockingCall;
 use crate::observe::metrics::HandlerBurst;
 use crate::rpc::MethodDescriptor;
 use crate::server::handler::{Context, ReplyEncoder, SlowPollDetector, reply, timed_poll};
-use crate::server::limits::{Reservation, StreamLimits};
-use crate::util::{Mutex, Panicked, catch_panic};
+use crate::server::limits::{Orphans, Reservation, StreamLimits};
+use crate::util::{Mutex, Panicked, catch_panic, delayable};
 use crate::wire::{GrpcFrame, Queue};
 
 /// The queued requests and running handlers of one stream.
@@ -241,7 +241,7 @@ impl Scheduler {
             && self.running == 0
     }
 
-    /// Releases the ordering lock to the client's next stream, if this one has no more requests to start.
+    /// Releases the ordering guard to the client's next stream, if this one has no more requests to start.
     #[inline]
     pub(super) fn release_ordering(&mut self) {
         let is_last = self.closed || self.is_last || self.is_rejecting;
@@ -256,10 +256,10 @@ impl Scheduler {
             let (number, queue) = (running.encoder.number, Arc::clone(queue));
             let released = self.released.add(number, running.context.clone());
             self.running += 1;
-            tokio::spawn(async move {
+            tokio::spawn(delayable(async move {
                 let answer = run(slot, running.context.method()).await;
                 released.end(running.answer(&answer, &queue));
-            });
+            }));
         }
     }
 
@@ -273,12 +273,12 @@ impl Scheduler {
         self.backlog.cancel(number);
     }
 
-    /// Cancels the contexts of all running handlers, and drops the backlog.
-    pub(super) fn cancel_all(&mut self) {
+    /// Disconnects the contexts of all running handlers, and drops the backlog.
+    pub(super) fn disconnect(&mut self, orphans: &Orphans) {
         (self.backlog, self.pending_ordering) = Default::default();
-        self.released.cancel_all();
+        self.released.disconnect(orphans);
         if let Some(running) = &self.current {
-            running.context.cancel();
+            running.context.disconnect(orphans);
         }
     }
 
@@ -388,10 +388,12 @@ impl ReleasedHandlers {
         contexts.iter().for_each(Context::cancel);
     }
 
-    /// Cancels all handlers.
-    fn cancel_all(&self) {
+    /// Disconnects the contexts of all handlers.
+    fn disconnect(&self, orphans: &Orphans) {
         let contexts = std::mem::take(&mut self.0.state.lock().contexts);
-        contexts.values().for_each(Context::cancel);
+        for context in contexts.values() {
+            context.disconnect(orphans);
+        }
     }
 
     /// Returns `Ready` when fewer than `max` handlers are running, or with an error when one could not enqueue its

@@ -32,7 +32,7 @@ use crate::server::handler::ServerShared;
 use crate::server::limits::AddressQuotas;
 use crate::server::limits::{ChunkedBody, RejectDelay, Reservation};
 use crate::server::peer::{CallbackNode, Clients, Member, Peer, Process, Registration, address};
-use crate::util::{debug_fields, parse_decimal};
+use crate::util::{debug_fields, delayable, parse_decimal};
 use crate::wire::{
     ACCEPTED, CLIENT, Capacity, Compressor, Decompressor, EXTENSIONS, FOLLOWS, InterleavedBody,
     KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MessageReader, PATH, Queue, QueueBody, ReverseBody,
@@ -180,9 +180,8 @@ impl NodeStreams {
             drain_expired,
             is_reverse,
         };
-        self.shared
-            .handlers
-            .spawn(session.run(requests, Reservation::new(&quota.backlog, 0)));
+        let session = session.run(requests, Reservation::new(&quota.backlog, 0));
+        self.shared.handlers.spawn(delayable(session));
         let outgoing = Outgoing {
             messages: replies,
             queue,
@@ -234,6 +233,7 @@ impl ReverseServer for NodeStreams {
         node: NodeId,
         is_extended: bool,
         requests: Body,
+        closed: CancellationToken,
     ) -> Result<ReverseSession, Status> {
         let mut request = http::Request::new(requests);
         request.extensions_mut().insert(Member(node));
@@ -242,7 +242,9 @@ impl ReverseServer for NodeStreams {
             request.headers_mut().insert(EXTENSIONS, extended);
         }
         request.extensions_mut().insert(Reverse);
-        let (_, outgoing) = self.start_session(request)?;
+        let mut server = self.clone();
+        server.shared.orphans.closed = closed;
+        let (_, outgoing) = server.start_session(request)?;
         Ok(ReverseSession {
             ended: outgoing.ended.clone(),
             replies: Box::new(outgoing),
@@ -284,14 +286,14 @@ impl tower::Service<http::Request<Body>> for NodeStreams {
         self.shared.members.add_identity(response.headers_mut());
         self.shared.instance.add_to(response.headers_mut());
         let stop = self.stop.clone();
-        async move {
+        delayable(async move {
             if let Some(send_at) = refused.map(|refused| refused.record())
                 && send_at > Instant::now()
             {
                 let _ = timeout_at(send_at, stop.cancelled()).await;
             }
             Ok(response)
-        }
+        })
         .boxed()
     }
 }
