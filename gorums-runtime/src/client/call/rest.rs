@@ -83,6 +83,13 @@ impl<R: Message + Default + 'static> Stream for Rest<R> {
     }
 }
 
+impl<R: Message + Default + 'static> Drop for Rest<R> {
+    fn drop(&mut self) {
+        // Tells the task to detach or cancel the stragglers.
+        self.responses.close();
+    }
+}
+
 debug_fields!([R: Message + Default + 'static] Rest<R>, |it| {
     errors: it.errors,
     unread: it.responses.len(),
