@@ -410,10 +410,7 @@ impl Driver {
     /// Fails the calls on `stream`, which has ended. Messages enqueued from now on are for the next stream.
     fn fail_stream(self: &Arc<Self>, end: &StreamEnd, stream: StreamNumber) {
         // The end of a draining stream does not affect back-off or connectivity.
-        let (is_current, had_draining) = {
-            let state = self.state.lock();
-            (state.queue().stream() == stream, state.has_draining())
-        };
+        let is_current = self.state.lock().queue().stream() == stream;
         if is_current {
             let is_reported = self.failures.record(end);
             let reason = bounded(self.info.explain(end.status.clone()));
@@ -434,6 +431,11 @@ impl Driver {
             .state
             .lock()
             .fail_stream(stream, self.call_ids.streams().next());
+        // Before the calls fail, since their callers may start the next stream at once.
+        if self.state.lock().is_idle() {
+            let mut emptied = self.emptied.lock();
+            *emptied = emptied.max(Some(stream));
+        }
         for notifier in notifiers {
             notifier.complete(Err(end.status.clone()));
         }
@@ -448,10 +450,6 @@ impl Driver {
         }
         self.open_if(needs_open);
         if is_current {
-            if !needs_open.0 && !had_draining {
-                let mut emptied = self.emptied.lock();
-                *emptied = emptied.max(Some(stream));
-            }
             // Not during the back-off, or each call would try a lane again.
             if !matches!(end.action, BackoffAction::None) || could_not_connect(&end.status) {
                 self.opener.recheck_lane_support();

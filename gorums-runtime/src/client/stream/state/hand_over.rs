@@ -25,6 +25,11 @@ impl StreamState {
         self.is_started
     }
 
+    /// Returns `true` if no stream is open, so that no message is queued or in flight.
+    pub(in crate::client::stream) fn is_idle(&self) -> bool {
+        !self.is_started && !self.has_draining()
+    }
+
     /// Ends the current stream, which must not have sent anything, and returns its messages in order.
     pub(in crate::client::stream) fn take_unsent(&mut self, next: StreamNumber) -> Vec<Unsent> {
         let deadlines: HashMap<_, _> = self.stragglers.deadlines().collect();
