@@ -1,5 +1,10 @@
 //! Lanes carry the identities of both ends.
 
+use std::future::ready;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+
 use gorums_runtime::server::Clients;
 use gorums_runtime::{NodeId, Server, testing};
 use tests::golden::lanes::blobs_gorums::{BlobsNode, BlobsReplicaServer};
@@ -76,6 +81,33 @@ async fn one_server_counts_once_in_a_lane() {
         let call = all.aggregate(request(1)).with_lane("bulk");
         let error = call.all().await.expect_err("one server");
         assert!(error.to_string().contains("the same server"), "{error}");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn lane_recovers_from_stale_dns_after_another_lane_has_reached_the_right_server() {
+    on_both(async |transport| {
+        let cluster = Cluster::start_on(transport, 2);
+        let record = Arc::new(AtomicU8::new(1));
+        let host = Arc::clone(&record);
+        let resolve = move |_| {
+            let ip = [10, 0, 0, host.load(Ordering::Relaxed)];
+            ready(Ok(vec![SocketAddr::from((ip, 4000))]))
+        };
+        let builder = cluster.network.manager(1).nodes([(2, "b:4000")]);
+        let (manager, _) = connect(builder.resolver(resolve)).await;
+        let all = NumberedConfiguration::new(manager.configuration());
+        let second = all.node(NodeId::new(2)).expect("a node");
+        second.call(request(1)).await.expect("the wrong server");
+        record.store(2, Ordering::Relaxed);
+        let call = second.call(request(2)).with_lane("bulk");
+        call.await.expect("the right server");
+
+        // This call reveals that the default lanes of both nodes lead to one server.
+        let _ = all.aggregate(request(3)).all().await;
+        sleep(3 * SECOND).await;
+        all.aggregate(request(4)).all().await.expect("two servers");
     })
     .await;
 }

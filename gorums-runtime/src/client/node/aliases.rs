@@ -56,10 +56,14 @@ impl Aliases {
 impl AliasWatch {
     /// Finds another node with the same server.
     fn alias(&self) -> Option<Arc<Self>> {
-        let server = self.channels.server()?;
+        let servers = self.channels.servers();
         let nodes = self.nodes.0.lock().clone();
         nodes.iter().filter_map(Weak::upgrade).find(|other| {
-            other.channels.server() == Some(server)
+            other
+                .channels
+                .servers()
+                .iter()
+                .any(|it| servers.contains(it))
                 && other.info.id != self.info.id
                 && !other.info.is_closed()
         })

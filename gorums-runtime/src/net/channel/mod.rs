@@ -28,6 +28,9 @@ use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::{Address, Deadline, ExpectedPeer, NodeAddress, ServerId, Transport, status};
 use crate::util::{Flag, MAX_TIMER, Mutex, RwLock, Tasks, debug_fields};
 
+/// The number of servers that a node remembers.
+const MAX_SERVERS: usize = 8;
+
 /// The channels to one node. Clones share them, even after the node's address changes.
 #[derive(Clone, Debug)]
 pub(crate) struct Channels(Arc<Inner>);
@@ -46,8 +49,22 @@ struct Target {
     /// A separate connection for bulk transfers, so that they do not block `channel`. Created on first use.
     bulk: OnceLock<Channel>,
     endpoint: Endpoint,
-    /// The server that answered last, if it announced an instance id.
-    server: Arc<Mutex<Option<ServerId>>>,
+    /// The servers that have answered with an instance id, latest first.
+    servers: Arc<Mutex<Vec<ServerId>>>,
+}
+
+impl Target {
+    /// Records an answer of `server`, and returns whether another server answered last.
+    fn record_server(&self, server: ServerId) -> bool {
+        let mut servers = self.servers.lock();
+        if servers.first() == Some(&server) {
+            return false;
+        }
+        servers.retain(|&known| known != server);
+        servers.truncate(MAX_SERVERS - 1);
+        servers.insert(0, server);
+        true
+    }
 }
 
 impl Channels {
@@ -56,7 +73,7 @@ impl Channels {
             channel,
             bulk: OnceLock::new(),
             endpoint,
-            server: Arc::default(),
+            servers: Arc::default(),
         };
         Self(Arc::new(Inner {
             target: RwLock::new(Arc::new(target)),
@@ -77,7 +94,7 @@ impl Channels {
             channel: endpoint.channel_lazy(),
             bulk: OnceLock::new(),
             endpoint,
-            server: Arc::clone(&parent.server),
+            servers: Arc::clone(&parent.servers),
         };
         Self(Arc::new(Inner {
             target: RwLock::new(Arc::new(target)),
@@ -90,16 +107,21 @@ impl Channels {
         self.0.on_new_server.get_or_init(|| Box::new(on_new_server));
     }
 
-    /// Returns the server that answered last.
-    pub(crate) fn server(&self) -> Option<ServerId> {
-        *self.target().server.lock()
+    /// Returns the servers that the node may lead to. Connections to different addresses may lead to different servers, for
+    /// example if one lane connected before a DNS update and another after it.
+    pub(crate) fn servers(&self) -> Vec<ServerId> {
+        let target = self.target();
+        let has_several =
+            std::env::var_os("OLD").is_none() && target.endpoint.attempts.has_several_addresses();
+        let count = if has_several { MAX_SERVERS } else { 1 };
+        target.servers.lock().iter().take(count).copied().collect()
     }
 
     /// Resolves the node's name, and aborts the connections to addresses that it no longer has.
     pub(crate) async fn abort_stale(&self) {
         let target = self.target();
         if target.endpoint.attempts.abort_stale().await {
-            *target.server.lock() = None;
+            target.servers.lock().clear();
         }
     }
 
@@ -190,7 +212,7 @@ impl Channels {
             return Ok(None);
         };
         // Responses of the server's other services have no instance id.
-        if server.is_some_and(|new| target.server.lock().replace(new) != server) {
+        if server.is_some_and(|new| target.record_server(new)) {
             on_new_server();
         }
         Ok(server)
@@ -203,7 +225,7 @@ impl Channels {
             channel: target.endpoint.channel_lazy(),
             bulk: target.bulk.clone(),
             endpoint: target.endpoint.clone(),
-            server: Arc::clone(&target.server),
+            servers: Arc::clone(&target.servers),
         });
     }
 

@@ -171,6 +171,15 @@ impl Reconnector {
         state.connections.is_empty()
     }
 
+    /// Returns whether the open connections lead to more than one address.
+    pub(crate) fn has_several_addresses(&self) -> bool {
+        let state = self.0.state.lock();
+        let connections = state.connections.iter();
+        let mut open = connections.filter(|(_, abort)| abort.strong_count() > 0);
+        let first = open.next().map(|(address, _)| address);
+        open.any(|(address, _)| Some(address) != first)
+    }
+
     /// Returns the identity that the node proved on the latest connection.
     pub(crate) fn proved(&self) -> ProvedIdentity {
         self.0.state.lock().proved
