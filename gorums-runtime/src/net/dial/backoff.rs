@@ -13,9 +13,9 @@ use crate::util::MAX_TIMER;
 /// immediately with `Unavailable` and the cause of the last failure. Only calls trigger attempts.
 ///
 /// A long delay must not cost a quorum, as it would in a rolling restart. The delay therefore stays at `initial` while
-/// quorum calls depend on the node: either they fail, or at most a bare majority of their nodes is available, so that
-/// one more failure would be too many. The same holds while calls retry the node. It does not hold after TLS
-/// errors, or for streams that the node rejects.
+/// quorum calls depend on the node: either they fail, or one more failure could leave no quorum. That is judged by the
+/// quorum system if the call uses one, and otherwise by the number of replies that decided it. The same holds while calls
+/// retry the node. It does not hold after TLS errors, or for streams that the node rejects.
 ///
 /// ```
 /// use std::time::Duration;

@@ -2,6 +2,8 @@
 
 use std::collections::HashMap;
 
+use tokio::time::Instant;
+
 use super::{Cancellations, NeedsOpen, Origin, StreamState, TimerChange, Unacked};
 use crate::rpc::Deadline;
 use crate::wire::{GrpcFrame, StreamNumber};
@@ -15,7 +17,7 @@ pub(in crate::client::stream) struct Unsent {
 
 enum Kind {
     Queued,
-    Straggler(Deadline),
+    Straggler(Deadline, Option<Instant>),
     Parked,
 }
 
@@ -27,16 +29,16 @@ impl StreamState {
 
     /// Ends the current stream, which must not have sent anything, and returns its messages in order.
     pub(in crate::client::stream) fn take_unsent(&mut self, next: StreamNumber) -> Vec<Unsent> {
-        let deadlines: HashMap<_, _> = self.stragglers.deadlines().collect();
+        let times: HashMap<_, _> = self.stragglers.times().collect();
         let mut unsent = Vec::new();
         for (frame, number, notifier) in self.queue.take_unsent(next) {
             let mut kind = Kind::Queued;
             let origin = match (notifier, self.requests.remove(&number)) {
                 (Some(notifier), _) => Origin::OneWay(number, notifier),
                 (None, Some(request)) => {
-                    if let Some(deadline) = deadlines.get(&number) {
+                    if let Some(&(deadline, decided_at)) = times.get(&number) {
                         self.stragglers.end(&self.requests);
-                        kind = Kind::Straggler(*deadline);
+                        kind = Kind::Straggler(deadline, decided_at);
                     }
                     Origin::Call(number, request)
                 }
@@ -73,7 +75,9 @@ impl StreamState {
         let needs_open = self.send(&frame, origin);
         self.queue.wake();
         match kind {
-            Kind::Straggler(deadline) => (needs_open, self.detach(number, deadline)),
+            Kind::Straggler(deadline, decided_at) => {
+                (needs_open, self.detach(number, deadline, decided_at))
+            }
             _ => (needs_open, TimerChange::Same),
         }
     }
