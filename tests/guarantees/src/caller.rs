@@ -290,6 +290,9 @@ impl Caller {
             let retry = Retry::attempts(MAX_ATTEMPTS).on([Code::Unavailable, PLANNED_FAILURE]);
             options = options.with_retry(retry);
         }
+        if self.plan.observes_failures {
+            options = options.observe_failures();
+        }
         if self.plan.cancel_rest {
             options = options.cancel_rest();
         }
@@ -364,6 +367,16 @@ impl Caller {
 
     /// Records the latest reply. Returns a value once a quorum has sent all of its replies.
     fn decide(&self, replies: &Replies<Reply>) -> Option<Reply> {
+        let is_failure = replies.len() == self.world.history().calls[self.id].replies.len();
+        if is_failure {
+            if !self.plan.observes_failures {
+                let id = self.id;
+                self.world.violation(format!(
+                    "integrity: the quorum function of call {id} ran without a new reply"
+                ));
+            }
+            return None;
+        }
         let (node, reply) = replies.latest()?;
         self.record_reply(node, reply);
         let has_finished = |node| {

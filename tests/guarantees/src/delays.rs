@@ -1,5 +1,6 @@
 //! Random delays of tasks. Without them, one thread runs tasks in the order in which they were woken, which hides races.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -25,7 +26,8 @@ const MAX_STALL_BURST: Duration = Duration::from_millis(500);
 pub(crate) struct Delays(Arc<Mutex<State>>);
 
 struct State {
-    rng: Rng,
+    /// The generator from which the tasks of each type fork theirs. Thus one extra poll changes the delays of no other task.
+    generators: BTreeMap<u64, Rng>,
     is_on: bool,
     /// Selects the types of tasks that stall.
     salt: u64,
@@ -62,7 +64,7 @@ impl Delays {
             wake_stall_rarity: 8 << rng.u32(..8),
             paid_until: None,
             stalls: Vec::new(),
-            rng,
+            generators: BTreeMap::new(),
         })))
     }
 
@@ -84,13 +86,21 @@ impl Delays {
             .bytes()
             .fold(salt, |hash, byte| hash.wrapping_mul(31) ^ u64::from(byte));
         let may_stall = Rng::with_seed(hash).u32(..4) == 0;
+        let mut rng = {
+            let generators = &mut state.lock().unwrap().generators;
+            generators
+                .entry(hash)
+                .or_insert(Rng::with_seed(!hash))
+                .fork()
+        };
         let (mut delay, mut is_new) = (None, true);
         Box::new(move |cx| {
             if delay.is_none() {
-                delay = state
-                    .lock()
-                    .unwrap()
-                    .draw(std::mem::take(&mut is_new), may_stall);
+                delay =
+                    state
+                        .lock()
+                        .unwrap()
+                        .draw(std::mem::take(&mut is_new), may_stall, &mut rng);
             }
             if let Some(delay) = &mut delay {
                 ready!(delay.poll(cx));
@@ -102,7 +112,7 @@ impl Delays {
 }
 
 impl State {
-    fn draw(&mut self, is_new: bool, may_stall: bool) -> Option<Delay> {
+    fn draw(&mut self, is_new: bool, may_stall: bool, rng: &mut Rng) -> Option<Delay> {
         if !self.is_on {
             return None;
         }
@@ -112,23 +122,23 @@ impl State {
             (self.wake_stall_rarity, self.yield_rarity)
         };
         if may_stall
-            && self.rng.u32(..stall_rarity) == 0
-            && let Some(end) = self.stall()
+            && rng.u32(..stall_rarity) == 0
+            && let Some(end) = self.stall(rng.u64(1..=self.max_stall_millis))
         {
             return Some(Delay::Stall(Box::pin(sleep_until(end))));
         }
-        let yields = self.rng.u32(..yield_rarity) == 0;
-        yields.then(|| Delay::Yields(log_uniform(MAX_YIELDS, &mut self.rng)))
+        let yields = rng.u32(..yield_rarity) == 0;
+        yields.then(|| Delay::Yields(log_uniform(MAX_YIELDS, rng)))
     }
 
     /// Records a stall and returns its end, unless there were too many lately.
-    fn stall(&mut self) -> Option<Instant> {
+    fn stall(&mut self, millis: u64) -> Option<Instant> {
         let now = Instant::now();
         let paid_until = self.paid_until.map_or(now, |until| until.max(now));
         if paid_until - now >= 2 * MAX_STALL_BURST {
             return None;
         }
-        let end = now + Duration::from_millis(self.rng.u64(1..=self.max_stall_millis));
+        let end = now + Duration::from_millis(millis);
         let current = self.stalls.pop_if(|it| it.end >= now).unwrap_or(now..now);
         self.paid_until = Some(paid_until + 2 * end.saturating_duration_since(current.end));
         self.stalls.push(current.start..end.max(current.end));

@@ -123,7 +123,7 @@ pub(crate) async fn inject(world: Arc<World>) {
         }
         Feature::MembershipChanges => {
             if let Some(process) = world.process(other) {
-                process.remove_node(node);
+                process.remove_node(world, node);
                 sleep(world.duration(1000)).await;
                 process.ensure_node(world, node);
                 record(Cause::NodeRemoval, other, Some(server));

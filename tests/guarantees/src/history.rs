@@ -1,5 +1,6 @@
 //! The record of a run. Processes, calls and handler runs are identified by their indexes, and times count from the start.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -33,6 +34,8 @@ pub(crate) struct Lifetime {
     pub(crate) exit: Option<Exit>,
     /// The nodes on which `Manager::shutdown` reported unfinished requests.
     pub(crate) unfinished: Vec<NodeId>,
+    /// The final `Node::lost_messages` of each node, including those that were removed.
+    pub(crate) lost_messages: BTreeMap<NodeId, usize>,
     /// The errors that `node_errors()` dropped.
     pub(crate) missed_reports: u64,
 }
@@ -48,7 +51,7 @@ pub(crate) struct Exit {
     pub(crate) is_graceful: bool,
     pub(crate) started: Duration,
     pub(crate) ended: Duration,
-    /// The one-way messages that `Manager::shutdown` reported as left over.
+    /// The one-way messages that `Manager::shutdown` reported as lost or unconfirmed.
     pub(crate) one_way_left: usize,
 }
 

@@ -104,6 +104,7 @@ pub(crate) struct Plan {
     pub(crate) is_thrifty: bool,
     pub(crate) cancel_rest: bool,
     pub(crate) reads_rest: bool,
+    pub(crate) observes_failures: bool,
     pub(crate) has_retry_policy: bool,
     pub(crate) detach: bool,
     pub(crate) has_metadata: bool,
@@ -138,6 +139,7 @@ impl Plan {
             is_thrifty: false,
             cancel_rest: false,
             reads_rest: false,
+            observes_failures: false,
             has_retry_policy: false,
             detach: false,
             has_metadata: false,
@@ -201,6 +203,7 @@ impl Plan {
                 && !kind.is_single_node(),
             cancel_rest: scenario.sometimes(Feature::CancelRest, 2, rng),
             reads_rest: kind == Kind::Aggregate && scenario.sometimes(Feature::Rest, 2, rng),
+            observes_failures: scenario.sometimes(Feature::ObservedFailures, 2, rng),
             has_retry_policy: scenario.sometimes(Feature::Retries, 2, rng),
             detach: kind.is_one_way() && rng.bool(),
             // A message stream has the metadata of its first call.

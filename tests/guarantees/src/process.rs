@@ -67,6 +67,7 @@ impl Process {
                 limits,
                 exit: None,
                 unfinished: Vec::new(),
+                lost_messages: BTreeMap::new(),
                 missed_reports: 0,
             });
             processes.len() - 1
@@ -119,6 +120,7 @@ impl Process {
         let known = clients.node_ids().filter(|&id| !monitored.insert(id));
         if let Ok(new) = clients.without(known.collect::<Vec<_>>()) {
             self.record_errors(world, new.node_errors());
+            world.count_losses(self.id, new.nodes().cloned());
         }
         Some(clients)
     }
@@ -149,7 +151,9 @@ impl Process {
     }
 
     /// Removes the node of `server`, if the process has it.
-    pub(crate) fn remove_node(&self, server: u32) {
+    pub(crate) fn remove_node(&self, world: &World, server: u32) {
+        let node = self.manager().and_then(|it| it.node(server.into()).ok());
+        world.count_losses(self.id, node);
         match &self.role {
             Role::Client(manager) => drop(manager.remove_node(server.into())),
             Role::System(system) => drop(system.remove_member(server)),
@@ -165,6 +169,9 @@ impl Process {
             .unwrap()
             .take()
             .expect("a process exits once");
+        if let Some(manager) = self.manager() {
+            world.count_losses(self.id, manager.configuration().nodes().cloned());
+        }
         let mut exit = Exit {
             is_graceful,
             started: world.now(),
@@ -309,6 +316,9 @@ impl Setup<'_> {
         }
         if self.world.has(Feature::Interceptors) {
             builder = builder.intercept(PassThrough);
+        }
+        if self.world.has(Feature::RetryBudget) {
+            builder = builder.retry_budget(0.25, self.limit(8) as u32);
         }
         if let Some(timeout) = self.world.scenario.default_timeout {
             builder = builder.default_timeout(timeout);

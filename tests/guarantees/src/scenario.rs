@@ -104,6 +104,9 @@ features! {
     Floods: 2,
     /// Clients often shut down right after they have started some calls.
     ShortLivedClients: 25,
+    RetryBudget: 25,
+    /// Quorum functions also run after each failure.
+    ObservedFailures: 30,
 }
 
 impl Feature {

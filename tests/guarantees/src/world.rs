@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use futures::future::join_all;
+use gorums_runtime::Node;
 use gorums_runtime::errors::NodeErrors;
 use gorums_runtime::simulation::delayable;
 use tokio::runtime::Handle;
@@ -37,6 +38,8 @@ pub(crate) struct World {
     restarting: Mutex<BTreeSet<Host>>,
     /// The tasks that record `node_errors()`.
     monitors: Mutex<JoinSet<()>>,
+    /// The nodes whose losses are counted at the end, with their processes.
+    counted: Mutex<Vec<(usize, Node)>>,
 }
 
 impl World {
@@ -55,6 +58,7 @@ impl World {
             processes: Mutex::default(),
             restarting: Mutex::default(),
             monitors: Mutex::default(),
+            counted: Mutex::default(),
             scenario,
         });
         for host in hosts {
@@ -192,12 +196,22 @@ impl World {
             let exits = processes.iter().map(|process| process.exit(self, true));
             self.expect("all shutdowns end", join_all(exits)).await;
         }
+        for (process, node) in std::mem::take(&mut *self.counted.lock().unwrap()) {
+            let lost = &mut self.history().processes[process].lost_messages;
+            *lost.entry(node.id()).or_default() += node.lost_messages() as usize;
+        }
         self.eventually("all tasks end", async || {
             let mut monitors = self.monitors();
             while monitors.try_join_next().is_some() {}
             monitors.is_empty() && Handle::current().metrics().num_alive_tasks() == 0
         })
         .await;
+    }
+
+    /// Adds the losses of `nodes` to the history at the end of the run.
+    pub(crate) fn count_losses(&self, process: usize, nodes: impl IntoIterator<Item = Node>) {
+        let nodes = nodes.into_iter().map(|node| (process, node));
+        self.counted.lock().unwrap().extend(nodes);
     }
 
     /// Adds the stalls and the failed connections to the history.

@@ -15,7 +15,7 @@ use super::responses::{Response, RunningResponses};
 use crate::client::fan_out::NodeState;
 use crate::client::node_state::NodeError;
 use crate::rpc::{Deadline, DeadlineTimer};
-use crate::util::debug_fields;
+use crate::util::{debug_fields, delayable};
 
 /// A stream of the remaining responses to a decided quorum call. Created by
 /// [`QuorumCall::with_rest`](crate::QuorumCall::with_rest).
@@ -63,7 +63,7 @@ impl<R: Message + Default + 'static> Rest<R> {
             cancel_rest,
         };
         if task.stragglers.fan_out.pending() > 0 {
-            runtime.spawn(Box::new(task).run());
+            runtime.spawn(delayable(Box::new(task).run()));
         }
         Self {
             errors: errors.into(),

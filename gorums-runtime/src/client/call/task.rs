@@ -8,7 +8,7 @@ use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
 use crate::client::nested::Waiter;
-use crate::util::Panicked;
+use crate::util::{Panicked, delayable};
 
 /// The task of a started call. Its owner must [cancel](Self::cancel) it on drop.
 #[derive(Debug)]
@@ -29,12 +29,12 @@ impl<T: Send + 'static> CallTask<T> {
         };
         let waiter = Waiter::new();
         let task_waiter = waiter.clone();
-        let task = runtime.spawn(async move {
+        let task = runtime.spawn(delayable(async move {
             match started {
                 Some(outcome) => outcome,
                 None => task_waiter.run(call).await,
             }
-        });
+        }));
         Self {
             task: Some(task),
             waiter,

@@ -111,8 +111,7 @@ impl Channels {
     /// example if one lane connected before a DNS update and another after it.
     pub(crate) fn servers(&self) -> Vec<ServerId> {
         let target = self.target();
-        let has_several =
-            std::env::var_os("OLD").is_none() && target.endpoint.attempts.has_several_addresses();
+        let has_several = target.endpoint.attempts.has_several_addresses();
         let count = if has_several { MAX_SERVERS } else { 1 };
         target.servers.lock().iter().take(count).copied().collect()
     }

@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use gorums_runtime::NodeId;
 
-use crate::history::{Call, CallEnd, History, Report, Run, RunEnd};
+use crate::history::{Call, CallEnd, History, Run, RunEnd};
 use crate::network::Host;
 use crate::plan::{Kind, MAX_ATTEMPTS};
 use crate::replica::PLANNED_FAILURE;
-use crate::scenario::{Mode, Scenario};
+use crate::scenario::{Feature, Mode, Scenario};
 
 /// The error of a few timers that each round up to a millisecond.
 const TIMER_SLACK: Duration = Duration::from_millis(5);
@@ -165,7 +165,10 @@ impl Checker<'_> {
     fn no_silent_loss(&self) {
         let mut lost = BTreeMap::<_, Vec<usize>>::new();
         for (id, call) in self.history.calls.iter().enumerate() {
-            if !call.plan.kind.is_one_way() || !call.is_completed() {
+            if !call.plan.kind.is_one_way()
+                || !call.is_completed()
+                || Exception::SenderGone.waives(Guarantee::NoSilentLoss, call.is_late)
+            {
                 continue;
             }
             for &node in &call.nodes {
@@ -177,44 +180,35 @@ impl Checker<'_> {
                 }
             }
         }
+        let mut known_to_shutdown = BTreeMap::<_, usize>::new();
         for ((process, node), calls) in lost {
-            let reported = self.reported_losses(process, node);
-            if calls.len() > reported && self.can_report_losses(process) {
-                self.fail(format!("no silent loss: process {process} reported {reported} losses on node {node}, but lost {} calls, such as {}", calls.len(), calls[0]));
+            let lifetime = &self.history.processes[process];
+            let Some(exit) = lifetime.exit.filter(|_| self.can_report_losses(process)) else {
+                continue;
+            };
+            let counted = lifetime.lost_messages.get(&node).copied().unwrap_or(0);
+            // Messages that are unconfirmed when the manager closes need not be in the node's count yet.
+            let is_closed_early = !self.is_orderly(exit) && lifetime.unfinished.contains(&node);
+            if calls.len() > counted && !is_closed_early {
+                self.fail(format!(
+                    "no silent loss: process {process} counted {counted} losses on node {node}, but lost {} calls, such as call {}",
+                    calls.len(),
+                    calls[0]
+                ));
+            }
+            if matches!(lifetime.host, Host::Client(_)) {
+                *known_to_shutdown.entry(process).or_default() += calls.len();
             }
         }
-    }
-
-    /// Counts the one-way messages that the reports of `process` can account for.
-    fn reported_losses(&self, process: usize, node: NodeId) -> usize {
-        let reports = self
-            .history
-            .reports
-            .iter()
-            .filter(|report| report.process == process && report.error.node_id() == node);
-        let mut reports: Vec<_> = reports.collect();
-        // An error that a caller got is about that caller's request.
-        let calls = self
-            .history
-            .calls
-            .iter()
-            .filter(|call| call.process == process);
-        // Calls that fail because the manager closes, or that have expired from the start, are not reported.
-        let exit = self.history.processes[process].exit;
-        let calls = calls.filter(|call| call.plan.timeout != Some(Duration::ZERO));
-        for call in calls.filter(|call| exit.is_none_or(|exit| call.ended() < exit.ended)) {
-            for error in call.errors.iter().filter(|error| error.node_id() == node) {
-                let is_copy = |report: &&Report| {
-                    (call.started..=call.ended()).contains(&report.time)
-                        && report.error.status().message() == error.status().message()
-                };
-                if let Some(index) = reports.iter().position(is_copy) {
-                    reports.remove(index);
-                }
+        for (process, lost) in known_to_shutdown {
+            let exit = self.history.processes[process].exit;
+            let reported = exit.map_or(0, |exit| exit.one_way_left);
+            if lost > reported {
+                self.fail(format!(
+                    "no silent loss: the shutdown of process {process} reported {reported} of {lost} losses"
+                ));
             }
         }
-        reports.into_iter().map(lost_messages).sum::<usize>()
-            + exit.map_or(0, |exit| exit.one_way_left)
     }
 
     /// Guarantee 6.
@@ -256,7 +250,12 @@ impl Checker<'_> {
     /// Guarantee 6: a call gives up on a node only after its last attempt, even if the caller is shutting down.
     fn retries_are_made(&self, id: usize, call: &Call) {
         // An attempt that would miss the deadline is not made, and a thrifty call may replace the node instead.
-        if !call.plan.may_retry() || call.plan.is_thrifty || self.has_expired(call, Duration::MAX) {
+        if !call.plan.may_retry()
+            || call.plan.is_thrifty
+            || self.has_expired(call, Duration::MAX)
+            || Exception::Limits
+                .waives(Guarantee::Graceful, self.scenario.has(Feature::RetryBudget))
+        {
             return;
         }
         for error in call.errors.iter().filter(|it| it.code() == PLANNED_FAILURE) {
@@ -328,13 +327,4 @@ impl Checker<'_> {
             }
         }
     }
-}
-
-/// Returns how many one-way messages a reported error stands for.
-fn lost_messages(Report { error, .. }: &Report) -> usize {
-    let count = || {
-        let (_, rest) = error.status().message().split_once("up to ")?;
-        rest.split_once(" one-way")?.0.parse().ok()
-    };
-    count().unwrap_or(1)
 }
