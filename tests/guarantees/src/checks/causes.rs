@@ -206,7 +206,13 @@ impl Checker<'_> {
                 && (!self.is_orderly(exit)
                     || Exception::ReverseCall.waives(Graceful, call.is_reverse))
         };
-        self.has_expired(call, run.ended()) || self.exit(run.process).is_some_and(has_ended)
+        let is_removed = || {
+            self.causes(call, run.node, run.ended())
+                .any(|it| it == Cause::NodeRemoval)
+        };
+        self.has_expired(call, run.ended())
+            || self.exit(run.process).is_some_and(has_ended)
+            || Exception::ReverseCall.waives(Graceful, call.is_reverse && is_removed())
     }
 
     /// Returns whether guarantee 2 orders `call` among the other calls of its lane.
