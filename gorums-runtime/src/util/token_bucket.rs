@@ -39,8 +39,8 @@ impl TokenBucket {
     /// Adds the tokens for one call.
     pub(crate) fn refill(&self) {
         // The bucket is usually full, so avoid a contended write.
-        if self.tokens.load(Ordering::Relaxed) < self.max_tokens {
-            self.add(self.per_call);
+        if !self.is_full() {
+            self.update(|tokens| tokens.saturating_add(self.per_call).min(self.max_tokens));
         }
     }
 
@@ -57,13 +57,15 @@ impl TokenBucket {
         self.update(|tokens| tokens - debt(tokens)) >= 0
     }
 
-    /// Returns `tokens` to the bucket.
-    pub(crate) fn refund(&self, tokens: usize) {
-        self.add(amount(tokens));
+    /// Cancels the debt, if there is one.
+    pub(crate) fn forgive(&self) {
+        if self.tokens.load(Ordering::Relaxed) < 0 {
+            self.tokens.fetch_max(0, Ordering::Relaxed);
+        }
     }
 
-    fn add(&self, amount: i64) {
-        self.update(|tokens| tokens.saturating_add(amount).min(self.max_tokens));
+    pub(crate) fn is_full(&self) -> bool {
+        self.tokens.load(Ordering::Relaxed) >= self.max_tokens
     }
 
     /// Updates the token count and returns its previous value.
@@ -132,7 +134,7 @@ mod tests {
         assert!(!bucket.borrow(1));
         bucket.refill();
         assert_eq!((bucket.borrow(1), bucket.take(1)), (false, 0));
-        bucket.refund(1);
+        bucket.forgive();
         assert!(bucket.borrow(1));
     }
 }

@@ -1,5 +1,7 @@
 //! The budgets for hedged requests and retries.
 
+use std::time::Duration;
+
 use futures::future::join_all;
 use gorums_runtime::quorum::{Quorums, Share};
 use gorums_runtime::{Backoff, Retry, Thrifty};
@@ -81,6 +83,36 @@ async fn retry_budget_bounds_the_load_on_each_node() {
             .with_retry(retry)
             .await
             .expect("a full bucket");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn hung_node_fails_no_call_on_long_links_or_after_a_slow_period() {
+    on_both(async |transport| {
+        for (system, round_trip_ms) in [(Quorums::majority(IDS), 200), (Quorums::any(IDS), 2)] {
+            let cluster = Cluster::start(transport, [round_trip_ms; 3]);
+            let disk = cluster.client().await;
+            let thrifty = Thrifty::in_order(&system, IDS).hedge_after((round_trip_ms + 20) * MS);
+            let thrifty = thrifty.hedge_budget(0.0, 0);
+            let call = || {
+                disk.read(EMPTY)
+                    .with_thrifty(&thrifty)
+                    .quorum_of(&system)
+                    .into_future()
+            };
+            for delay in [FOREVER, Duration::ZERO] {
+                (0..3).for_each(|index| cluster.replica(index).delay = delay);
+                for _ in 0..10 {
+                    assert_eq!(call().await.is_ok(), delay.is_zero());
+                    sleep(TIMEOUT).await;
+                }
+            }
+            cluster.replica(0).delay = FOREVER;
+            for result in join_all((0..100).map(|_| call())).await {
+                result.unwrap_or_else(|error| panic!("{system}: {error}"));
+            }
+        }
     })
     .await;
 }

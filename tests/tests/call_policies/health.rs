@@ -145,3 +145,41 @@ async fn rejected_reply_is_a_failure_of_its_node() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn demoted_spare_is_restored_or_tried_when_another_node_hangs() {
+    on_both(async |transport| {
+        for healthy_reads in [0, 100] {
+            let cluster = Cluster::start(transport, [2; 3]);
+            let disk = cluster.client().await;
+            let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS);
+            cluster.replica(2).failures = vec![Code::Unavailable];
+            disk.read(EMPTY).all().await.expect_err("as injected");
+            read(&disk, &thrifty, healthy_reads).await;
+            let probes = cluster.take_request_counts()[2] - 1;
+            assert_eq!(probes, healthy_reads.min(1) as usize);
+            cluster.replica(0).delay = FOREVER;
+            let first = disk.read(EMPTY).with_thrifty(&thrifty).majority();
+            first.await.expect_err("it is not hedged");
+            read(&disk, &thrifty, 100).await;
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn fast_errors_do_not_improve_a_nodes_rank() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2, 4, 10]);
+        let disk = cluster.client().await;
+        (0..3).for_each(|index| cluster.replica(index).delay = 40 * MS);
+        let thrifty = Thrifty::fastest(&Quorums::majority(IDS));
+        read(&disk, &thrifty, 50).await;
+        cluster.replica(2).failures = vec![Code::Internal; 1000];
+        cluster.take_request_counts();
+        read(&disk, &thrifty, 500).await;
+        let counts = cluster.take_request_counts();
+        assert!(counts[2] < 25, "{counts:?}");
+    })
+    .await;
+}

@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{CallOptions, Retry, Thrifty, Transport};
+use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::on_both;
 use tokio::time::{Instant, sleep, timeout};
@@ -149,4 +150,20 @@ async fn failed_node_is_replaced_before_it_is_retried() {
         }
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_calls_do_not_change_a_policys_percentile() {
+    let cluster = Cluster::start(Transport::NodeStream, [2; 3]);
+    let disk = cluster.client().await;
+    let thrifty =
+        Thrifty::in_order(&Quorums::majority(IDS), IDS).hedge_at_percentile(0.95, 20 * MS);
+    read(&disk, &thrifty, 120).await;
+    let slow = Job {
+        wait_ms: 200,
+        ..EMPTY
+    };
+    join_all((0..50).map(|_| disk.read(slow).all().into_future())).await;
+    cluster.replica(0).delay = FOREVER;
+    assert!(read(&disk, &thrifty, 1).await[0] < 10 * MS);
 }

@@ -1,5 +1,6 @@
 //! Quorums other than a majority, and calls that cannot reach one.
 
+use futures::StreamExt;
 use gorums_runtime::codegen::Caller;
 use gorums_runtime::quorum::{Quorums, Share};
 use gorums_runtime::{AggregateCall, Replies, Thrifty};
@@ -104,6 +105,22 @@ async fn quorum_function_sees_failures_before_any_reply_only_on_request() {
         let call = refused().observe_failures().quorum(gives_up);
         call.await.expect("two failures");
         assert!(start.elapsed() < 10 * MS);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_response_stream_expedites_redialling() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]);
+        let disk = cluster.client().await;
+        cluster.kill(0);
+        for _ in 0..250 {
+            let replies = disk.read(EMPTY).responses().ignore_errors();
+            assert_eq!(replies.take(2).count().await, 2);
+            sleep(20 * MS).await;
+        }
+        assert!(cluster.dials(0) > 30, "{}", cluster.dials(0));
     })
     .await;
 }

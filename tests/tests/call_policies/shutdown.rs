@@ -1,12 +1,13 @@
 //! A graceful shutdown waits for every attempt of a call.
 
 use gorums_runtime::quorum::Quorums;
-use gorums_runtime::{Retry, Thrifty};
+use gorums_runtime::{CallOptions, Retry, Thrifty, Transport};
 use tests::on_both;
 use tokio::time::sleep;
 use tonic::Code;
 
 use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND};
+use crate::hedging::read;
 
 #[tokio::test(start_paused = true)]
 async fn shutdown_waits_for_retries_in_back_off() {
@@ -69,6 +70,34 @@ async fn shutdown_waits_for_replacements_and_reports_only_contacted_nodes() {
             assert_eq!(unfinished.map(|it| it.calls()), (!is_hedged).then_some(1));
             assert_eq!(call.await.is_ok(), is_hedged);
         }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn shutdown_does_not_wait_until_a_delivered_reply_is_read() {
+    let cluster = Cluster::start(Transport::NodeStream, [2; 3]);
+    let (manager, disk) = cluster.connect().await;
+    let node = disk.node(IDS[0]).expect("a node");
+    let reply = node.get(EMPTY).with_retry(Retry::attempts(3)).send();
+    manager.shutdown(SECOND).await.expect("answered");
+    reply.await.expect("a reply");
+}
+
+#[tokio::test(start_paused = true)]
+async fn shutdown_does_not_wait_for_probes() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]);
+        let (manager, disk) = cluster.connect().await;
+        cluster.replica(0).delay = FOREVER;
+        let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS).hedge_after(20 * MS);
+        let disk = disk.with_options(CallOptions::new().cancel_rest());
+        read(&disk, &thrifty, 50).await;
+        assert!(cluster.take_request_counts()[0] > 3);
+        manager
+            .shutdown(SECOND)
+            .await
+            .expect("only probes are left");
     })
     .await;
 }

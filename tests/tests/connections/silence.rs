@@ -1,8 +1,17 @@
 //! A silent host is noticed within three keepalive intervals, whatever it runs and whenever it goes silent.
 
+use std::future::ready;
+use std::io;
 use std::time::Duration;
 
-use gorums_runtime::{CallOptions, ManagerBuilder};
+use futures::channel::mpsc;
+use futures::stream;
+use gorums_runtime::server::Router;
+use gorums_runtime::testing::Link;
+use gorums_runtime::{CallOptions, Manager, ManagerBuilder};
+use tests::golden::streaming::Chunk;
+use tests::golden::streaming::transfer_client::TransferClient;
+use tests::golden::streaming::transfer_gorums::TransferReplicaServer;
 use tests::numbered::numbered_gorums::NumberedNode;
 use tests::numbered_replica::request;
 use tokio::time::{Instant, sleep};
@@ -107,4 +116,29 @@ async fn silence_is_tolerated_without_stream_keep_alive() {
         call.await.expect_err("silent").code(),
         Code::DeadlineExceeded
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_upload_to_a_tonic_server_is_not_mistaken_for_silence() {
+    let (replica, _events) = tests::transfer::Replica::new();
+    let router = Router::new().add_replica(TransferReplicaServer::new(replica));
+    let (accept, incoming) = mpsc::unbounded();
+    let server = tonic::transport::Server::builder().add_routes(router.into_routes());
+    tokio::spawn(server.serve_with_incoming(incoming));
+    // The link buffers the whole upload, and needs 25 s to deliver it.
+    let link = Link::new().with_rate(128_000).with_buffer(512 * 1024);
+    let builder = Manager::builder()
+        .address("127.0.0.1:1")
+        .connector(move |_| {
+            let (client, mut far) = link.connect();
+            let (mut near, server) = tokio::io::duplex(64 * 1024);
+            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut far, &mut near).await });
+            assert!(accept.unbounded_send(io::Result::Ok(server)).is_ok());
+            ready(Ok(client))
+        });
+    let manager = builder.connect().await.expect("it is up");
+    let mut client = TransferClient::new(manager.nodes().next().expect("a node").channel());
+    let content = vec![b'a'; 10_000];
+    let upload = client.upload(stream::iter(vec![Chunk { content }; 40]));
+    assert_eq!(upload.await.expect("slow").into_inner().length, 400_000);
 }

@@ -156,6 +156,7 @@ fn stub(manager: &Manager) -> NumberedConfiguration {
 /// A server behind a link with a delay of 10 ms.
 struct Host {
     clients: Box<dyn Fn() -> ManagerBuilder>,
+    link: Link,
     stop: tokio::sync::oneshot::Sender<()>,
     server: JoinHandle<()>,
 }
@@ -169,14 +170,16 @@ impl Host {
             let _ = stopped.await;
         });
         let link = Link::new().with_delay(Duration::from_millis(10));
+        let path = link.clone();
         let connect = move |_| {
-            let (near, far) = link.connect();
+            let (near, far) = path.connect();
             let accepted = accept.send(far).map(|()| near);
             ready(accepted.map_err(|_| io::Error::from(io::ErrorKind::ConnectionRefused)))
         };
         let client = move || Manager::builder().connector(connect.clone());
         Self {
             clients: Box::new(move || client().node(Network::id(1), Network::address(1))),
+            link,
             stop,
             server: tokio::spawn(async { served.await.expect("it serves") }),
         }
@@ -262,7 +265,9 @@ async fn shutdown_of_the_sender_cancels_no_one_way_handler() {
                     let confirmed = manager.shutdown(timeout).await;
                     assert!(confirmed.is_ok() || timeout < WORK, "{confirmed:?}");
                     sleep(2 * WORK).await;
-                    if cluster.began_at(1) != [7] || relay.outcomes() != [1, 0, 0] {
+                    // Plain gRPC cannot tell a shutdown that has timed out from a crash.
+                    let is_orderly = confirmed.is_ok() || client != 1;
+                    if is_orderly && (cluster.began_at(1) != [7] || relay.outcomes() != [1, 0, 0]) {
                         failed.push((client, kind, handler, timeout));
                     }
                 }
@@ -273,49 +278,93 @@ async fn shutdown_of_the_sender_cancels_no_one_way_handler() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn departure_of_the_caller_cancels_only_two_way_handlers() {
-    on_both(async |transport| {
+async fn orderly_exit_spares_handlers_whose_messages_were_already_confirmed() {
+    for options in [|it| it, ManagerBuilder::legacy_protocol] {
         let cluster = Cluster::start(1);
         let relay = Relay::to(&cluster.network).await;
         let host = Host::start(Server::new(relay.service()));
-        let manager = host.connect(|it| it.transport(transport)).await;
+        let manager = host.connect(options).await;
         let sender = stub(&manager);
         assert!(Kind::Unicast.send(&sender, wish(1, Wish::Release)).await);
-        // On a node stream, the next call reuses the context of this message.
+        // The next call reuses the context of this message, and its reply confirms both messages.
         assert!(Kind::Unicast.send(&sender, request(1)).await);
         let node = sender.nodes().next().expect("a node");
-        let call = tokio::spawn(async move { node.call(wish(2, Wish::Wait)).await });
-        sleep(SECOND).await;
-        manager.close();
-        call.await.expect("no panic").expect_err("closed");
+        node.call(request(1)).await.expect("a reply");
+        manager.shutdown(SECOND).await.expect("all is confirmed");
         sleep(2 * WORK).await;
-        assert_eq!(relay.outcomes(), [2, 1, 0]);
+        assert_eq!(relay.outcomes(), [3, 0, 0]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_connection_cancels_a_one_way_handler_and_frees_its_stream() {
+    on_both(async |transport| {
+        for kind in KINDS {
+            let network = Network::new(transport);
+            let relay = Relay::to(&network).await;
+            network.serve(1, relay.service());
+            let manager = network.manager(1).connect().await.expect("it is up");
+            assert!(kind.send(&stub(&manager), wish(1, Wish::Cancelled)).await);
+            sleep(SECOND).await;
+            network.cut(1);
+            sleep(SECOND).await;
+            assert_eq!(relay.outcomes(), [0, 1, 0], "{kind:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn nested_call_without_a_timeout_gets_one_as_long_as_the_messages() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(1);
+        let next = cluster
+            .network
+            .manager(1)
+            .stream_keep_alive(None)
+            .connect()
+            .await;
+        let relay = Relay {
+            next: stub(&next.expect("it is up")),
+            counts: Arc::default(),
+        };
+        cluster.network.hang(1);
+        let host = Host::start(Server::new(relay.service()));
+        let manager = host
+            .connect(|it| it.transport(transport).default_timeout(2 * WORK))
+            .await;
+        assert!(
+            Kind::Unicast
+                .send(&stub(&manager), wish(1, Wish::Wait))
+                .await
+        );
+        sleep(3 * WORK).await;
+        assert_eq!(relay.outcomes(), [0, 0, 0]);
+        sleep(SECOND).await;
+        assert_eq!(relay.outcomes(), [0, 0, 1]);
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn server_shutdown_gives_orphaned_handlers_the_grace_period() {
-    on_both(async |transport| {
-        for kind in KINDS {
-            let cluster = Cluster::start(1);
-            let relay = Relay::to(&cluster.network).await;
-            let host = Host::start(Server::new(relay.service()));
-            for handler in [Wish::Cancelled, Wish::Release] {
-                let manager = host.connect(|it| it.transport(transport)).await;
-                assert!(kind.send(&stub(&manager), wish(1, handler)).await);
-                let _ = manager.shutdown(SECOND).await;
-            }
-            sleep(SECOND).await;
-            assert_eq!(relay.outcomes(), [0, 0, 0], "{kind:?}");
-            let start = Instant::now();
-            host.shutdown().await;
-            assert_eq!(start.elapsed(), GRACE);
-            settle().await;
-            assert_eq!(relay.outcomes(), [1, 1, 0], "{kind:?}");
+    for kind in KINDS {
+        let cluster = Cluster::start(1);
+        let relay = Relay::to(&cluster.network).await;
+        let host = Host::start(Server::new(relay.service()));
+        for handler in [Wish::Cancelled, Wish::Release] {
+            let manager = host.connect(|it| it).await;
+            assert!(kind.send(&stub(&manager), wish(1, handler)).await);
+            let _ = manager.shutdown(SECOND).await;
         }
-    })
-    .await;
+        sleep(SECOND).await;
+        assert_eq!(relay.outcomes(), [0, 0, 0], "{kind:?}");
+        let start = Instant::now();
+        host.shutdown().await;
+        assert_eq!(start.elapsed(), GRACE);
+        settle().await;
+        assert_eq!(relay.outcomes(), [1, 1, 0], "{kind:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -337,21 +386,38 @@ async fn server_shutdown_cancels_the_handler_of_a_connected_sender() {
 
 #[tokio::test(start_paused = true)]
 async fn orphaned_handler_is_cancelled_when_a_tonic_server_ends() {
-    on_both(async |transport| {
-        let network = Network::new(transport);
-        let relay = Relay::to(&network).await;
-        network.serve(1, relay.service());
-        let manager = network.manager(1).connect().await.expect("it is up");
-        let message = wish(1, Wish::Cancelled);
-        assert!(Kind::Unicast.send(&stub(&manager), message).await);
-        let _ = manager.shutdown(SECOND).await;
-        sleep(SECOND).await;
-        assert_eq!(relay.outcomes(), [0, 0, 0]);
-        network.kill(1);
-        settle().await;
-        assert_eq!(relay.outcomes(), [0, 1, 0]);
-    })
-    .await;
+    let network = Network::new(Transport::NodeStream);
+    let relay = Relay::to(&network).await;
+    network.serve(1, relay.service());
+    let manager = network.manager(1).connect().await.expect("it is up");
+    let message = wish(1, Wish::Cancelled);
+    assert!(Kind::Unicast.send(&stub(&manager), message).await);
+    let _ = manager.shutdown(SECOND).await;
+    sleep(SECOND).await;
+    assert_eq!(relay.outcomes(), [0, 0, 0]);
+    network.kill(1);
+    settle().await;
+    assert_eq!(relay.outcomes(), [0, 1, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_connection_cancels_a_reverse_handler() {
+    let cluster = Cluster::start(1);
+    let relay = Relay::to(&cluster.network).await;
+    let clients = Clients::new();
+    let host = Host::start(Server::new(cluster.router(2)).clients(clients.clone()));
+    let _manager = host.connect(|it| it.serve(relay.service())).await;
+    sleep(SECOND).await;
+    let subscribers = NumberedConfiguration::new(clients.configuration());
+    assert!(
+        Kind::Unicast
+            .send(&subscribers, wish(1, Wish::Cancelled))
+            .await
+    );
+    sleep(SECOND).await;
+    host.link.reset();
+    sleep(SECOND).await;
+    assert_eq!(relay.outcomes(), [0, 1, 0]);
 }
 
 #[tokio::test(start_paused = true)]

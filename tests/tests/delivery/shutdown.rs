@@ -159,3 +159,24 @@ async fn shutdown_reports_earlier_losses_although_node_errors_overflowed() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn shutdown_reports_the_losses_of_a_removed_node() {
+    on_both(async |transport| {
+        for pause in [Duration::ZERO, TIMEOUT] {
+            let cluster = Cluster::start_on(transport, 3);
+            let (manager, service) = connect(&cluster).await;
+            cluster.network.hang(3);
+            settle().await;
+            send(&service, 1).await;
+            settle().await;
+            manager.remove_node(FAR).expect("a node");
+            if !pause.is_zero() {
+                tokio::time::sleep(pause).await;
+            }
+            let error = manager.shutdown(TIMEOUT).await.expect_err("a loss");
+            assert_eq!(error.one_way(), 1, "{error}");
+        }
+    })
+    .await;
+}

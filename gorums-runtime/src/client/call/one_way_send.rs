@@ -203,7 +203,7 @@ impl PendingSend {
         if !self.had_capacity && self.sent.is_empty() {
             let status = self.node.one_way_dropped();
             self.node.health().meter().drop_call();
-            self.node.health().record_loss(1);
+            self.node.info().record_loss(1);
             self.node.fail(self.start, status);
             return;
         }
@@ -218,7 +218,7 @@ impl PendingSend {
                 let was_accepted =
                     self.cancel.take().is_some() || !(info.is_closed() || info.drain.has_begun());
                 if was_accepted && matches!(self.sent.try_recv(), Ok(Err(_))) {
-                    info.health.record_loss(1);
+                    info.record_loss(1);
                 }
             }
         }
@@ -254,7 +254,7 @@ struct Detached {
 impl Detached {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         if ready!(self.sending.poll_sent(cx)).is_err() {
-            self.sending.node.health().record_loss(1);
+            self.sending.node.info().record_loss(1);
         }
         Poll::Ready(())
     }
@@ -264,7 +264,7 @@ impl Drop for Detached {
     fn drop(&mut self) {
         let sending = &mut self.sending;
         if sending.cancel.is_some() && !matches!(sending.sent.try_recv(), Ok(Ok(()))) {
-            sending.node.health().record_loss(1);
+            sending.node.info().record_loss(1);
             sending
                 .node
                 .fail(sending.start, sending.node.info().ended());
@@ -288,7 +288,7 @@ impl UnconfirmedCall {
             let info = self.node.info();
             let is_reported = notifier.complete(Err(info.fail(self.start, status)));
             if !is_reported {
-                info.health.record_loss(1);
+                info.record_loss(1);
             }
         }
     }

@@ -118,7 +118,6 @@ impl<M: Method> Responses<M> {
     #[doc(alias = "detach")]
     pub fn let_go(self) {
         if let ResponsesState::Running(mut running) = self.state {
-            running.expedite_reconnects();
             running.fan_out.detach(None);
             running.end(CallOutcome::Decided);
         }
@@ -164,10 +163,9 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
             let error = |node: &Node| node.info().error(Status::internal(panic.to_string()));
             return Err(fan_out.nodes().iter().map(error).collect());
         }
-        Ok(Self {
-            is_undecided: true,
-            ..Self::new::<M>(fan_out)
-        })
+        let mut running = Self::new::<M>(fan_out);
+        running.is_undecided = true;
+        Ok(running)
     }
 
     /// Polls for the next response. Responses that are ready when the deadline passes still count.
@@ -184,7 +182,6 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
         }
         while let Poll::Ready(next) = self.fan_out.poll_response(cx) {
             let Some((node, arrived)) = next else {
-                self.expedite_reconnects();
                 self.end(if self.late {
                     CallOutcome::DeadlineExceeded
                 } else {
@@ -215,17 +212,6 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
         Poll::Ready(Err(self.end_late()))
     }
 
-    /// Expedites reconnection if the caller has needed the reply of every healthy node.
-    fn expedite_reconnects(&self) {
-        let nodes = self.fan_out.nodes();
-        if self.is_undecided
-            && let Some(outage) = Outage::among(nodes)
-        {
-            let replied = |state| matches!(state, NodeState::Answered | NodeState::Streaming);
-            outage.expedite_if_critical(nodes, self.fan_out.nodes_in(replied).count());
-        }
-    }
-
     fn end(&mut self, outcome: CallOutcome) {
         self.fan_out.scope.end(outcome);
     }
@@ -235,6 +221,19 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
         let late = self.fan_out.cancel_all(None);
         self.end(CallOutcome::DeadlineExceeded);
         late
+    }
+}
+
+/// Expedites reconnection if the caller has needed the reply of every healthy node.
+impl<R> Drop for RunningResponses<R> {
+    fn drop(&mut self) {
+        let nodes = self.fan_out.nodes();
+        if self.is_undecided
+            && let Some(outage) = Outage::among(nodes)
+        {
+            let replied = |state| matches!(state, NodeState::Answered | NodeState::Streaming);
+            outage.expedite_if_critical(nodes, self.fan_out.nodes_in(replied).count());
+        }
     }
 }
 

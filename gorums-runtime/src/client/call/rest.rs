@@ -25,7 +25,8 @@ use crate::util::{debug_fields, delayable};
 /// appear.
 ///
 /// The stragglers keep the call's deadline, retries and interceptors, but are no longer cancelled
-/// with a parent call. They run in the background, whether or not the stream is polled. A node that
+/// with a parent call. They run in the background, whether or not the stream is polled, except
+/// that unread streamed replies pause them. A node that
 /// has not replied within [`max_lag`](crate::ManagerBuilder::max_lag) of the decision is cancelled,
 /// and appears with that error. Set `max_lag` or a timeout, because the manager's limit on the
 /// number of stragglers applies only once the stream is dropped.

@@ -99,6 +99,13 @@ impl Attempts {
         Some(token)
     }
 
+    /// Lets a shutdown proceed although the request to the node at `index` is still in flight.
+    pub(super) fn stop_awaiting(&self, index: usize) {
+        if let Hold::Contacted(token) = &self.slots[index].hold {
+            token.release();
+        }
+    }
+
     /// Frees the resources of a node that gets no further attempt.
     pub(super) fn release(&mut self, index: usize) {
         let slot = &mut self.slots[index];

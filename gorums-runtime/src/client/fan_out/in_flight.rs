@@ -25,8 +25,11 @@ use crate::client::options::{DEFAULT_REPLY_LIMIT, Retry};
 use crate::client::stream::{Event, EventBatch, Origin, Reply, ReplyChannel, Request};
 use crate::client::thrifty::Thrifty;
 use crate::rpc::status::never_sent;
-use crate::rpc::{AnyMessage, Envelope, MethodDescriptor, NodeId, ServerId, Transport};
+use crate::rpc::{AnyMessage, Envelope, NodeId, ServerId, Transport};
 use crate::wire::{CallNumber, Payload};
+
+/// The time for which a probe outlives a call with `cancel_rest`.
+const MAX_PROBE_WAIT: Duration = Duration::from_secs(2);
 
 /// The requests of one call, on either transport.
 ///
@@ -111,10 +114,6 @@ impl InFlight {
     #[inline]
     pub(super) fn target(&self) -> &Target {
         &self.target
-    }
-
-    pub(super) fn method(&self) -> &'static MethodDescriptor {
-        self.envelope.method
     }
 
     #[inline]
@@ -535,6 +534,27 @@ impl InFlight {
                 self.release(index);
             }
         }
+        self.stop_awaiting_probes();
+    }
+
+    /// Lets a shutdown proceed without the probes, which a decided call does not need.
+    #[inline]
+    fn stop_awaiting_probes(&self) {
+        if let Some(attempts) = &self.attempts {
+            let states = self.state.nodes().iter().enumerate();
+            let probes = states.filter(|(_, state)| **state == NodeState::Probing);
+            probes.for_each(|(index, _)| attempts.stop_awaiting(index));
+        }
+    }
+
+    /// Cancels the requests of a decided call. Unary probes get a little more time, because a slower
+    /// node would otherwise stay demoted for good.
+    pub(super) fn cancel_rest(&mut self) {
+        let keeps_probes = self.attempts.is_some() && !self.envelope.method.streams_replies();
+        if keeps_probes {
+            self.envelope.deadline = self.envelope.deadline.within(MAX_PROBE_WAIT);
+        }
+        self.detach_if(|state| keeps_probes && state == NodeState::Probing, None);
     }
 
     /// Ends the call. The requests whose state is `selected` continue as stragglers, and the others
@@ -545,6 +565,7 @@ impl InFlight {
         selected: impl Fn(NodeState) -> bool,
         decided_at: Option<Instant>,
     ) {
+        self.stop_awaiting_probes();
         let deadline = self.envelope.deadline;
         // A reply stream that has begun was not lagging so far.
         let lagging_since = |state: NodeState| decided_at.filter(|_| state.is_unanswered());

@@ -239,11 +239,8 @@ impl<R> FanOut<R> {
         self.requests.detach_if(|_| true, decided_at);
     }
 
-    /// Cancels the pending requests of a decided call. Probes continue, unless they may never end:
-    /// a slower node would otherwise stay demoted for good.
+    /// Cancels the pending requests of a decided call.
     pub(crate) fn cancel_rest(&mut self) {
-        let is_unary = !self.requests.method().streams_replies();
-        let is_kept = |state| state == NodeState::Probing && is_unary;
-        self.requests.detach_if(is_kept, None);
+        self.requests.cancel_rest();
     }
 }

@@ -9,7 +9,7 @@ use tonic::Code;
 use super::state::NodeState;
 use crate::client::node::Node;
 use crate::client::node_state::{Attempt, Standing};
-use crate::client::thrifty::{Delay, Pick, Thrifty};
+use crate::client::thrifty::{Pick, Thrifty};
 use crate::rpc::{Deadline, MethodDescriptor, NodeId};
 
 /// A node is tried ahead of measured nodes until it has this many samples, so that a slow first
@@ -23,12 +23,18 @@ const MIN_RECHECK_DELAY: Duration = Duration::from_millis(1);
 mod cost {
     pub(super) const REPLIED: u64 = 0;
     pub(super) const AWAITED: u64 = 1;
-    /// The node's rank is added to this cost and the next.
+    /// The node's rank is added to this cost.
     pub(super) const NOT_CONTACTED: u64 = 2;
+    /// The age of the node's latest failure is subtracted from this cost.
     pub(super) const DEMOTED: u64 = 1 << 62;
     pub(super) const ABANDONED: u64 = u64::MAX;
     /// About 18 minutes, as a latency in nanoseconds.
     pub(super) const MAX_RANK: u64 = 1 << 40;
+
+    /// Converts a duration to a rank.
+    pub(super) fn of(duration: std::time::Duration) -> u64 {
+        duration.as_nanos().min((MAX_RANK - 1).into()) as u64
+    }
 }
 
 /// The choice of nodes for one thrifty call, derived from their states and their health.
@@ -52,10 +58,8 @@ pub(super) struct Selection {
 #[derive(Debug)]
 struct LastChance {
     at: Instant,
-    /// A reply within this time shows that not all nodes are slow.
-    max_prompt_latency: Duration,
-    has_prompt_reply: bool,
-    borrowed_tokens: usize,
+    /// A node counts as silent after this long without a reply.
+    min_silence: Duration,
 }
 
 /// A snapshot of a call's nodes.
@@ -63,6 +67,7 @@ struct View<'a> {
     states: &'a [NodeState],
     nodes: &'a [Node],
     standings: Vec<Standing>,
+    now: Instant,
 }
 
 impl Selection {
@@ -72,12 +77,10 @@ impl Selection {
         deadline: Deadline,
         now: Instant,
     ) -> Self {
-        let end = deadline.instant().filter(|_| thrifty.delay().is_some());
+        let end = deadline.instant().filter(|_| thrifty.hedges());
         let last_chance = end.map(|end| LastChance {
             at: now + (end - now) / 2,
-            max_prompt_latency: (end - now) / 4,
-            has_prompt_reply: false,
-            borrowed_tokens: 0,
+            min_silence: (end - now) / 4,
         });
         Self {
             thrifty,
@@ -104,20 +107,19 @@ impl Selection {
         is_replaced
     }
 
-    pub(super) fn record_reply(&mut self, latency: Duration) {
-        if let Some(last_chance) = &mut self.last_chance {
-            last_chance.has_prompt_reply |= latency <= last_chance.max_prompt_latency;
+    /// Records the first reply of `node`, which was in `state`.
+    pub(super) fn record_reply(&self, node: &Node, state: NodeState, latency: Duration) {
+        self.thrifty.record_latency(node.id(), latency);
+        if state == NodeState::InFlight {
+            // Not all nodes are slow any more.
+            self.thrifty.budget().forgive();
         }
     }
 
     /// Records that a later request was answered before the one sent to `node` at `sent_at`.
-    pub(super) fn record_overtaken(&mut self, node: &Node, sent_at: Instant) {
+    pub(super) fn record_overtaken(&self, node: &Node, sent_at: Instant) {
         let method = self.method;
         node.health().record_silence(Attempt { method, sent_at });
-        if let Some(last_chance) = &mut self.last_chance {
-            let tokens = std::mem::take(&mut last_chance.borrowed_tokens);
-            self.thrifty.budget().refund(tokens);
-        }
     }
 
     pub(super) fn is_probe(&self, index: usize) -> bool {
@@ -126,13 +128,7 @@ impl Selection {
 
     /// Returns the time at which a request that is sent to `node` at `now` becomes late.
     pub(super) fn late_at(&self, node: &Node, now: Instant) -> Option<Instant> {
-        let delay = match self.thrifty.delay()? {
-            Delay::Fixed(delay) => delay,
-            Delay::Percentile { share, fallback } => {
-                let measured = node.health().percentile(self.method, share);
-                measured.unwrap_or(fallback)
-            }
-        };
+        let delay = self.thrifty.delay(node.id())?;
         let after_delay = now.checked_add(delay).into_iter();
         after_delay.chain(self.last_chance_after(now)).min()
     }
@@ -167,6 +163,7 @@ impl Selection {
             states,
             nodes,
             standings: standings.collect(),
+            now,
         };
         let mut contacts = Vec::new();
         if view.uncontacted().len() == nodes.len() {
@@ -186,7 +183,7 @@ impl Selection {
         }
     }
 
-    /// Returns the strategy's quorum. Demoted nodes in it are replaced, and probed when that is due.
+    /// Returns the strategy's quorum. Demoted nodes are left out, and probed when that is due.
     fn first_quorum(&mut self, view: &View<'_>, now: Instant) -> Vec<usize> {
         let pick = self.thrifty.pick();
         let rank = |index: usize| match pick {
@@ -199,15 +196,24 @@ impl Selection {
             Pick::These(_) => (0..ranks.len()).filter(|&it| ranks[it] == 0).collect(),
             _ => self.pick(view, |index| Some(ranks[index])),
         };
-        if !preferred.iter().any(|&index| view.is_demoted(index)) {
-            return preferred;
-        }
-        let quorum = self.pick(view, |index| Some(view.contact_cost(index, ranks[index])));
-        if !quorum.is_empty() && !quorum.iter().any(|&index| view.is_demoted(index)) {
+        let has_demoted = |nodes: &[usize]| nodes.iter().any(|&index| view.is_demoted(index));
+        let quorum = if has_demoted(&preferred) {
+            self.pick(view, |index| Some(view.contact_cost(index, ranks[index])))
+        } else {
+            preferred.clone()
+        };
+        if !quorum.is_empty() && !has_demoted(&quorum) {
+            // Spare nodes can wait while hedges already add load.
+            let probes_spares = self.thrifty.budget().is_full();
+            let universe = self.thrifty.system().universe();
             let is_due = |&index: &usize| {
-                view.is_demoted(index) && view.nodes[index].health().take_probe(self.method, now)
+                let node = &view.nodes[index];
+                view.is_demoted(index)
+                    && (probes_spares || preferred.contains(&index))
+                    && universe.position(&node.id()).is_some()
+                    && node.health().take_probe(self.method, now)
             };
-            self.probes = preferred.into_iter().filter(is_due).collect();
+            self.probes = (0..ranks.len()).filter(is_due).collect();
         }
         [&self.probes[..], &quorum].concat()
     }
@@ -244,24 +250,31 @@ impl Selection {
 
     /// Returns the remaining nodes after half of the timeout, unless all nodes seem to be slow.
     ///
-    /// A prompt reply disproves that. Without one, the call borrows the tokens, so that only one
-    /// call at a time finds out.
-    fn last_resorts(&mut self, view: &View<'_>, now: Instant) -> Vec<usize> {
-        let Some(last_chance) = self.last_chance.as_mut().filter(|it| it.at <= now) else {
+    /// One silent node among others that reply disproves that. Otherwise the call borrows the tokens,
+    /// so that only one call at a time finds out.
+    fn last_resorts(&self, view: &View<'_>, now: Instant) -> Vec<usize> {
+        let Some(last_chance) = self.last_chance.as_ref().filter(|it| it.at <= now) else {
             return Vec::new();
         };
-        let mut rest = view.uncontacted();
-        if last_chance.has_prompt_reply {
-            rest.retain(|&index| {
-                !view.is_demoted(index) || view.nodes[index].health().take_probe(self.method, now)
-            });
+        let is_silent = |index: usize| {
+            let replied_at = view.standings[index].replied_at;
+            replied_at.is_none_or(|at| at + last_chance.min_silence <= now)
+        };
+        let is_alive = |index: usize| {
+            matches!(
+                view.states[index],
+                NodeState::Answered | NodeState::Streaming
+            ) || !is_silent(index)
+        };
+        let is_hung = |index: usize| view.states[index].is_pending() && is_silent(index);
+        let (all, mut rest) = (0..view.nodes.len(), view.uncontacted());
+        if all.clone().any(is_hung) && all.clone().any(is_alive) {
             return rest;
         }
         rest.retain(|&index| !view.is_demoted(index));
         if !self.thrifty.budget().borrow(rest.len()) {
             rest.clear();
         }
-        last_chance.borrowed_tokens += rest.len();
         rest
     }
 
@@ -319,8 +332,7 @@ impl Selection {
         let Standing {
             samples, latency, ..
         } = view.standings[index];
-        let latency = latency.as_nanos().min((cost::MAX_RANK - 1).into()) as u64;
-        samples.min(MIN_SAMPLES) as u64 * cost::MAX_RANK + latency
+        samples.min(MIN_SAMPLES) as u64 * cost::MAX_RANK + cost::of(latency)
     }
 
     fn is_last_chance(&self, now: Instant) -> bool {
@@ -342,15 +354,15 @@ fn is_awaited(state: NodeState) -> bool {
 
 impl View<'_> {
     fn is_demoted(&self, index: usize) -> bool {
-        self.standings[index].is_demoted
+        self.standings[index].demoted_at.is_some()
     }
 
-    /// Returns the cost of contacting a node with this `rank`.
+    /// Returns the cost of contacting a node with this `rank`. Demoted nodes take turns instead, so
+    /// that a hung one cannot hide one that has recovered.
     fn contact_cost(&self, index: usize, rank: u64) -> u64 {
-        if self.is_demoted(index) {
-            cost::DEMOTED + rank
-        } else {
-            cost::NOT_CONTACTED + rank
+        match self.standings[index].demoted_at {
+            Some(at) => cost::DEMOTED - cost::of(self.now - at),
+            None => cost::NOT_CONTACTED + rank,
         }
     }
 

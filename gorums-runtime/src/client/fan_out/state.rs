@@ -187,7 +187,7 @@ impl CallState {
     /// Records an accepted reply. More may follow if it `is_streamed`.
     #[inline]
     pub(super) fn reply(&mut self, index: usize, nodes: &[Node], is_streamed: bool) {
-        if let Some(policy) = &mut self.policy
+        if let Some(policy) = &self.policy
             && self.nodes[index] != NodeState::Streaming
         {
             policy.first_reply(index, &self.nodes, nodes);
@@ -339,12 +339,12 @@ impl Policy {
 
     /// Reports a node's first reply to the selection, with the late requests that it overtook.
     #[cold]
-    fn first_reply(&mut self, index: usize, states: &[NodeState], nodes: &[Node]) {
-        let Some(selection) = &mut self.selection else {
+    fn first_reply(&self, index: usize, states: &[NodeState], nodes: &[Node]) {
+        let Some(selection) = &self.selection else {
             return;
         };
         let sent_at = self.histories[index].sent_at;
-        selection.record_reply(sent_at.elapsed());
+        selection.record_reply(&nodes[index], states[index], sent_at.elapsed());
         for ((state, history), node) in states.iter().zip(&self.histories).zip(nodes) {
             if *state == NodeState::Late && history.sent_at < sent_at {
                 selection.record_overtaken(node, history.sent_at);

@@ -185,7 +185,7 @@ impl StreamTask {
             failed += 1;
             match RpcStatus::decode_status(&failure) {
                 Ok(status) if failed <= self.stream.messages.load(Ordering::Relaxed) => {
-                    self.info.health.record_loss(1);
+                    self.info.record_loss(1);
                     self.info.fail(Instant::now(), status);
                 }
                 _ => return Err(Status::internal("the node sent an invalid failure report")),

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::error::ManagerError;
 use crate::client::configuration::Configuration;
@@ -14,11 +15,15 @@ use crate::net::dial::{ConnectionOptions, Connector};
 use crate::observe::telemetry;
 use crate::rpc::status::never_sent;
 use crate::rpc::{Address, NodeAddress, NodeId, NodeSpec};
-use crate::util::{RuntimeWatch, RwLock, Tasks};
+use crate::util::{Mutex, RuntimeWatch, RwLock, Tasks};
 
 /// A manager's current nodes, with unique ids and addresses. Clones share the pool.
 #[derive(Clone, Debug)]
-pub(super) struct Pool(Arc<RwLock<Configuration>>);
+pub(super) struct Pool {
+    nodes: Arc<RwLock<Configuration>>,
+    /// Removed nodes that may not have counted all their lost messages yet.
+    closing: Arc<Mutex<Vec<Node>>>,
+}
 
 /// The effect of replacing a pool's nodes.
 #[derive(Debug)]
@@ -40,18 +45,21 @@ fn check_addition<'a>(
 impl Pool {
     pub(super) fn new(nodes: Configuration) -> Self {
         nodes.nodes().for_each(Node::join);
-        Self(Arc::new(RwLock::new(nodes)))
+        Self {
+            nodes: Arc::new(RwLock::new(nodes)),
+            closing: Arc::default(),
+        }
     }
 
     /// Returns the nodes in the order they were added.
     pub(super) fn current(&self) -> Configuration {
-        let nodes = self.0.read();
+        let nodes = self.nodes.read();
         nodes.clone()
     }
 
     /// Adds a node. If several with the same id or address are added concurrently, one of them succeeds.
     pub(super) fn add(&self, node: &Node) -> Result<(), ManagerError> {
-        let mut nodes = self.0.write();
+        let mut nodes = self.nodes.write();
         check_addition(nodes.nodes(), &node.info().address())?;
         node.join();
         *nodes = nodes.with([node.clone()]);
@@ -60,7 +68,7 @@ impl Pool {
 
     /// Moves a node. Fails if another node has the new address.
     pub(super) fn set_address(&self, node: &Node, to: Destination) -> Result<(), ManagerError> {
-        let nodes = self.0.write();
+        let nodes = self.nodes.write();
         let others = nodes.nodes().filter(|other| other.id() != node.id());
         check_addition(others, &to.address)?;
         to.move_node(node);
@@ -76,7 +84,7 @@ impl Pool {
     ) -> Result<Node, ManagerError> {
         loop {
             let destination = dialer.destination_in(&self.current(), id, address)?;
-            let mut nodes = self.0.write();
+            let mut nodes = self.nodes.write();
             if destination.is_stale(&nodes) {
                 continue;
             }
@@ -102,7 +110,7 @@ impl Pool {
                 .map(|(id, address)| dialer.destination_in(&snapshot, *id, address.as_ref()))
                 .collect::<Result<Vec<_>, _>>()?;
             check_distinct(destinations.iter().map(|it| &it.address))?;
-            let nodes = self.0.write();
+            let nodes = self.nodes.write();
             if !destinations.iter().any(|it| it.is_stale(&nodes)) {
                 break (nodes, destinations);
             }
@@ -116,7 +124,7 @@ impl Pool {
         let all = Configuration::of_manager(all.collect(), nodes.tasks().clone());
         let before = std::mem::replace(&mut *nodes, all);
         let removed = before.nodes().filter(|node| !nodes.contains(node.id()));
-        let removed = removed.inspect(|node| node.remove(REMOVED)).map(Node::id);
+        let removed = removed.inspect(|node| self.close(node)).map(Node::id);
         Ok(NodeChanges {
             removed: removed.collect(),
             changed,
@@ -125,12 +133,29 @@ impl Pool {
 
     /// Removes a node and closes its connections.
     pub(super) fn remove(&self, id: NodeId) -> Result<(), ManagerError> {
-        let mut nodes = self.0.write();
+        let mut nodes = self.nodes.write();
         let node = nodes.node(id)?;
         let rest = nodes.nodes().filter(|other| other.id() != id);
         *nodes = Configuration::of_manager(rest.cloned().collect(), nodes.tasks().clone());
-        node.remove(REMOVED);
+        self.close(&node);
         Ok(())
+    }
+
+    /// Closes a node that has left the pool.
+    fn close(&self, node: &Node) {
+        node.remove(REMOVED);
+        let mut closing = self.closing.lock();
+        closing.push(node.without_guard());
+        closing.retain(|node| node.unconfirmed_messages() > 0);
+    }
+
+    /// Returns the number of one-way messages to removed nodes that are about to count as lost.
+    pub(super) fn unconfirmed_on_removed(&self) -> usize {
+        self.closing
+            .lock()
+            .iter()
+            .map(Node::unconfirmed_messages)
+            .sum()
     }
 }
 
@@ -191,6 +216,11 @@ impl Destination {
 }
 
 impl Dialer {
+    /// Returns the number of one-way messages that the nodes have lost, including removed nodes.
+    pub(super) fn lost_messages(&self) -> usize {
+        self.shared.reports.lost_messages.load(Ordering::Relaxed)
+    }
+
     pub(super) fn new(
         connection: ConnectionOptions,
         shared: Shared,

@@ -33,7 +33,8 @@ impl Manager {
     /// # Errors
     ///
     /// If calls were still unanswered at the timeout, or one-way messages were not confirmed. That includes the messages that
-    /// were [lost](crate::Node::lost_messages) before the shutdown. The manager is closed either way.
+    /// were [lost](crate::Node::lost_messages) before the shutdown, also by removed nodes.
+    /// The manager is closed either way.
     ///
     /// # Cancel safety
     ///
@@ -55,13 +56,23 @@ impl Manager {
             .map(|node| node.tasks().closed().run_until_cancelled(drain(node)));
         // The counts below tell whether it timed out.
         let _ = tokio::time::timeout(timeout, join_all(drained)).await;
-        let unfinished: Vec<_> = nodes.nodes().filter_map(Unfinished::at).collect();
-        if unfinished.is_empty() {
+        let closing = self.pool.unconfirmed_on_removed();
+        let lost = self.dialer.lost_messages();
+        let of_current: usize = nodes.nodes().map(lost_messages).sum();
+        let error = ShutdownError {
+            nodes: nodes.nodes().filter_map(Unfinished::at).collect(),
+            removed: closing + lost.saturating_sub(of_current),
+        };
+        if error.nodes.is_empty() && error.removed == 0 {
             Ok(())
         } else {
-            Err(ShutdownError(unfinished))
+            Err(error)
         }
     }
+}
+
+fn lost_messages(node: &Node) -> usize {
+    usize::try_from(node.lost_messages()).unwrap_or(usize::MAX)
 }
 
 async fn drain(node: &Node) {
@@ -86,7 +97,11 @@ impl Drop for CloseOnDrop<'_> {
 
 /// The requests that [`Manager::shutdown`] left unfinished. Their nodes may or may not have handled them.
 #[derive(Clone)]
-pub struct ShutdownError(Vec<Unfinished>);
+pub struct ShutdownError {
+    nodes: Vec<Unfinished>,
+    /// The one-way messages that were lost with removed nodes.
+    removed: usize,
+}
 
 #[derive(Clone)]
 struct Unfinished {
@@ -97,13 +112,8 @@ struct Unfinished {
 
 impl Unfinished {
     fn at(node: &Node) -> Option<Self> {
-        let drain = &node.info().drain;
-        let calls = drain.calls();
-        let lanes = node.lanes().into_iter();
-        let unconfirmed =
-            lanes.map(|lane| lane.stream.unconfirmed() + lane.message_streams.unconfirmed());
-        let lost = usize::try_from(node.lost_messages()).unwrap_or(usize::MAX);
-        let one_way = lost.saturating_add(unconfirmed.sum::<usize>() + drain.one_way.len());
+        let calls = node.info().drain.calls();
+        let one_way = node.unconfirmed_messages() + lost_messages(node);
         (calls + one_way > 0).then(|| Self {
             node: node.id(),
             calls,
@@ -115,17 +125,17 @@ impl Unfinished {
 impl ShutdownError {
     /// Returns the number of unanswered calls, summed over all nodes.
     pub fn calls(&self) -> usize {
-        self.0.iter().map(|node| node.calls).sum()
+        self.nodes.iter().map(|node| node.calls).sum()
     }
 
     /// Returns the number of lost or unconfirmed one-way messages, summed over all nodes. It is an upper bound on the loss.
     pub fn one_way(&self) -> usize {
-        self.0.iter().map(|node| node.one_way).sum()
+        self.removed + self.nodes.iter().map(|node| node.one_way).sum::<usize>()
     }
 
-    /// Returns the nodes with unfinished requests.
+    /// Returns the nodes with unfinished requests, except those that were removed.
     pub fn node_ids(&self) -> impl ExactSizeIterator<Item = NodeId> {
-        self.0.iter().map(|unfinished| unfinished.node)
+        self.nodes.iter().map(|unfinished| unfinished.node)
     }
 }
 
@@ -138,13 +148,20 @@ impl fmt::Display for ShutdownError {
             node,
             calls,
             one_way,
-        } in &self.0
+        } in &self.nodes
         {
             write!(
                 f,
                 "{separator} node {node} (calls: {calls}, one-way messages: {one_way})"
             )?;
             separator = ';';
+        }
+        if self.removed > 0 {
+            write!(
+                f,
+                "{separator} removed nodes (one-way messages: {})",
+                self.removed
+            )?;
         }
         Ok(())
     }

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, MaybeDone, maybe_done};
@@ -25,6 +26,11 @@ thread_local! {
 /// An incoming call, as seen by the nested calls that its handler makes.
 pub(crate) trait ParentCall: Send + Sync {
     fn deadline(&self) -> Deadline;
+
+    /// Returns the timeout for nested calls that have none.
+    fn default_timeout(&self) -> Option<Duration> {
+        None
+    }
 
     /// Returns whether the caller has cancelled the call.
     fn is_abandoned(&self) -> bool;

@@ -254,6 +254,14 @@ impl Node {
         self.health().lost_messages()
     }
 
+    /// Returns the number of one-way messages that are neither confirmed nor counted as lost.
+    pub(crate) fn unconfirmed_messages(&self) -> usize {
+        let lanes = self.lanes().into_iter();
+        let queued =
+            lanes.map(|lane| lane.stream.unconfirmed() + lane.message_streams.unconfirmed());
+        queued.sum::<usize>() + self.info().drain.one_way.len()
+    }
+
     #[inline]
     pub(crate) fn health(&self) -> &Health {
         &self.inner.info.health

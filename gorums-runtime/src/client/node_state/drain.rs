@@ -5,6 +5,8 @@ use std::sync::Arc;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
+use crate::util::Mutex;
+
 /// Tracker of one node's unfinished requests. Each request holds a token until it ends, however it ends.
 #[derive(Debug, Default)]
 pub(crate) struct Drain {
@@ -20,7 +22,16 @@ pub(crate) struct Drain {
 }
 
 /// A token that delays the shutdown. A call shares it with its attempts, and the clones count once.
-pub(crate) type DrainToken = Arc<TaskTrackerToken>;
+#[derive(Clone, Debug)]
+pub(crate) struct DrainToken(Arc<Mutex<Option<TaskTrackerToken>>>);
+
+impl DrainToken {
+    /// Stops delaying the shutdown, although other clones exist.
+    pub(crate) fn release(&self) {
+        let token = self.0.lock().take();
+        drop(token);
+    }
+}
 
 impl Drain {
     pub(crate) fn begin(&self) {
@@ -41,7 +52,7 @@ impl Drain {
 
     /// Returns the token of a call that started before the shutdown.
     pub(crate) fn track_call(&self) -> DrainToken {
-        Arc::new(self.calls.token())
+        DrainToken(Arc::new(Mutex::new(Some(self.calls.token()))))
     }
 
     /// Returns the token of a new call that has not contacted the node yet, or `None` during shutdown.

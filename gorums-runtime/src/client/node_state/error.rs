@@ -287,6 +287,8 @@ pub(crate) struct Reports {
     ring: broadcast::Sender<Arc<Report>>,
     /// The total size of the errors in the ring, in bytes.
     waiting: Arc<AtomicUsize>,
+    /// The one-way messages that all nodes have lost, including nodes that were removed since.
+    pub(crate) lost_messages: Arc<AtomicUsize>,
 }
 
 /// An error in the ring.
@@ -308,6 +310,7 @@ impl Reports {
         Self {
             ring: broadcast::Sender::new(NodeErrors::CAPACITY),
             waiting: Arc::default(),
+            lost_messages: Arc::default(),
         }
     }
 

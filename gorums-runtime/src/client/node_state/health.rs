@@ -6,7 +6,6 @@ use std::time::{Duration, SystemTime};
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use super::percentile::Window;
 use crate::observe::metrics::NodeMeter;
 use crate::observe::telemetry;
 use crate::rpc::MethodDescriptor;
@@ -66,8 +65,6 @@ struct MethodHealth {
     replied_at: Option<Instant>,
     /// The most recent latencies, newest first.
     latencies: [Option<Duration>; RANKED_SAMPLES],
-    /// Created when a policy first asks for a percentile.
-    window: Option<Window>,
 }
 
 #[derive(Debug, Default)]
@@ -76,12 +73,16 @@ struct Demotion {
     next_probe_at: Option<Instant>,
     /// The number of demotions and probes since the last accepted reply.
     strikes: u32,
+    /// The time of the latest failure of a demoted node.
+    failed_at: Option<Instant>,
 }
 
 /// A node's standing for the thrifty calls of one method.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Standing {
-    pub(crate) is_demoted: bool,
+    /// The time of the latest failure, if the node is demoted.
+    pub(crate) demoted_at: Option<Instant>,
+    pub(crate) replied_at: Option<Instant>,
     /// The number of recent replies.
     pub(crate) samples: usize,
     /// The latency of the fastest of them, or else the average of all methods.
@@ -100,8 +101,10 @@ pub(crate) struct Attempt {
 pub(crate) enum Scrutiny {
     /// Its call decoded it, and no interceptor rejected it.
     Accepted,
-    /// No call was waiting for it, or it is an error.
+    /// No call was waiting for it.
     Unchecked,
+    /// It is an error of the node's own.
+    Refusal,
 }
 
 /// The latest failure of a call at a node.
@@ -163,7 +166,7 @@ impl Health {
             self.update(|details| {
                 details.demotion.end(scrutiny);
                 if let Some(method) = details.find(attempt.method) {
-                    method.record_answer(attempt, latency, scrutiny);
+                    method.record_answer(attempt, latency, scrutiny, self.latency());
                 }
             });
         }
@@ -206,7 +209,7 @@ impl Health {
             _ if !may_be_handled(status) => self.demote(Some(attempt.method)),
             _ => {
                 let latency = attempt.sent_at.elapsed();
-                self.record_answer(attempt, Some(latency), Scrutiny::Unchecked);
+                self.record_answer(attempt, Some(latency), Scrutiny::Refusal);
             }
         }
     }
@@ -246,14 +249,16 @@ impl Health {
     /// Returns the node's standing for `method`, and keeps track of that method from now on.
     pub(crate) fn standing(&self, method: &MethodDescriptor) -> Standing {
         self.update(|details| {
-            let is_demoted = details.demotion.is_active();
+            let demoted_at = details.demotion.failed_at;
             let method = details.track(method);
-            let latencies = method.latencies.iter().flatten();
-            let fastest = latencies.clone().min().copied();
             Standing {
-                is_demoted: is_demoted || method.demotion.is_active(),
-                samples: latencies.count(),
-                latency: fastest.or_else(|| self.latency()).unwrap_or_default(),
+                demoted_at: demoted_at.max(method.demotion.failed_at),
+                replied_at: method.replied_at,
+                samples: method.latencies.iter().flatten().count(),
+                latency: method
+                    .fastest()
+                    .or_else(|| self.latency())
+                    .unwrap_or_default(),
             }
         })
     }
@@ -267,14 +272,6 @@ impl Health {
                 details.track(method).demotion.record_probe(now);
             }
             is_due
-        })
-    }
-
-    /// Returns a percentile of the recent latencies of `method`, or `None` if there are too few.
-    pub(crate) fn percentile(&self, method: &MethodDescriptor, share: f64) -> Option<Duration> {
-        self.update(|details| {
-            let window = details.track(method).window.get_or_insert_with(Window::new);
-            window.percentile(share)
         })
     }
 
@@ -311,8 +308,7 @@ impl Health {
         self.last_error.lock().clone()
     }
 
-    /// Counts one-way messages that may be lost, although their sender saw no error.
-    pub(crate) fn record_loss(&self, messages: usize) {
+    pub(super) fn record_loss(&self, messages: usize) {
         self.lost_messages
             .fetch_add(messages as u64, Ordering::Relaxed);
     }
@@ -347,7 +343,6 @@ impl Details {
                 demotion: Demotion::default(),
                 replied_at: None,
                 latencies: [None; RANKED_SAMPLES],
-                window: None,
             });
             self.methods.len() - 1
         });
@@ -356,18 +351,33 @@ impl Details {
 }
 
 impl MethodHealth {
-    fn record_answer(&mut self, attempt: Attempt, latency: Duration, scrutiny: Scrutiny) {
+    /// Records an answer. `average` is the node's latency over all methods.
+    fn record_answer(
+        &mut self,
+        attempt: Attempt,
+        latency: Duration,
+        scrutiny: Scrutiny,
+        average: Option<Duration>,
+    ) {
         self.demotion.end(scrutiny);
         self.replied_at = self.replied_at.max(Some(attempt.sent_at + latency));
-        // An unchecked message of a reply stream may not be its first.
-        if attempt.method.streams_replies() && scrutiny == Scrutiny::Unchecked {
-            return;
-        }
+        let sample = match scrutiny {
+            Scrutiny::Accepted => latency,
+            // This message of a reply stream may not be its first.
+            Scrutiny::Unchecked if attempt.method.streams_replies() => return,
+            Scrutiny::Unchecked => latency,
+            // A node must not improve its rank by failing fast.
+            Scrutiny::Refusal => self
+                .fastest()
+                .or(average)
+                .map_or(latency, |it| it.max(latency)),
+        };
         self.latencies.rotate_right(1);
-        self.latencies[0] = Some(latency);
-        if let Some(window) = &mut self.window {
-            window.add(latency);
-        }
+        self.latencies[0] = Some(sample);
+    }
+
+    fn fastest(&self) -> Option<Duration> {
+        self.latencies.into_iter().flatten().min()
     }
 }
 
@@ -381,6 +391,7 @@ impl Demotion {
     }
 
     fn begin(&mut self, now: Instant) {
+        self.failed_at = Some(now);
         if !self.is_active() {
             self.strike(now);
         }
@@ -401,7 +412,7 @@ impl Demotion {
     /// Ends the demotion. An unchecked reply keeps the strikes, so that a node with invalid replies
     /// is tried less and less often.
     fn end(&mut self, scrutiny: Scrutiny) {
-        self.next_probe_at = None;
+        (self.next_probe_at, self.failed_at) = (None, None);
         if scrutiny == Scrutiny::Accepted {
             self.strikes = 0;
         }

@@ -6,7 +6,6 @@ mod connectivity;
 mod drain;
 mod error;
 mod health;
-mod percentile;
 
 pub use connectivity::{
     Closed, Connectivity, ConnectivityEvent, ConnectivityEvents, NodeConnectivity,
@@ -123,9 +122,17 @@ impl NodeInfo {
         self.report(sent, self.explain(status))
     }
 
+    /// Counts one-way messages that may be lost, although their sender saw no error.
+    pub(crate) fn record_loss(&self, messages: usize) {
+        self.health.record_loss(messages);
+        self.reports
+            .lost_messages
+            .fetch_add(messages, Ordering::Relaxed);
+    }
+
     /// Reports that a stream ended with `cause` before the node confirmed this many one-way `messages`.
     pub(crate) fn report_loss(&self, messages: usize, cause: &Status) {
-        self.health.record_loss(messages);
+        self.record_loss(messages);
         let cause = self.explain(cause.clone());
         let why = cause.message();
         let text = format!("up to {messages} one-way messages were lost with their stream: {why}");

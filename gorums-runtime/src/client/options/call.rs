@@ -283,11 +283,11 @@ impl CallOptions {
 
     /// Returns the deadline of a call that starts at `now`.
     pub(crate) fn deadline(&self, now: Instant) -> Deadline {
-        let own = Deadline::since(now, self.timeout);
-        match self.parent() {
-            Some(parent) => own.or_earlier(parent.deadline()),
-            None => own,
-        }
+        let Some(parent) = self.parent() else {
+            return Deadline::since(now, self.timeout);
+        };
+        let timeout = self.timeout.or_else(|| parent.default_timeout());
+        Deadline::since(now, timeout).or_earlier(parent.deadline())
     }
 
     /// Returns a future that completes when the parent call is cancelled.

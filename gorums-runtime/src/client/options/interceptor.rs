@@ -44,7 +44,7 @@ use crate::util::debug_fields;
 /// impl CallWatch for Refusals {
 ///     fn node(&mut self, outcome: &mut NodeOutcome<'_>) {
 ///         if let Some(error) = outcome.error() {
-///             println!("node {} failed: {}", outcome.node_id(), error.message());
+///             println!("node {} failed: {:?}", outcome.node_id(), error.message());
 ///         }
 ///     }
 /// }

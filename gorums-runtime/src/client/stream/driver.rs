@@ -404,7 +404,7 @@ impl Driver {
             && let Some(status) = message.failure()
             && self.rejections.record(index, self.call_ids.one_way_calls())
         {
-            self.info.health.record_loss(1);
+            self.info.record_loss(1);
             self.info.fail(arrival.at, status);
         }
     }

@@ -3,13 +3,16 @@
 //! A server dispatches requests in order, so any reply confirms the messages before its request. The client therefore sends
 //! an empty request as a barrier. A half-close would wait for calls with streamed replies and for reverse calls, too.
 //!
+//! The barrier also announces an orderly exit, after which the server lets running one-way handlers finish.
+//!
 //! Gorums v0.7 to v0.11 cannot answer a barrier. There, the client does half-close the stream, and its clean end is the
 //! confirmation.
 
 use std::future::poll_fn;
 use std::sync::Arc;
+use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tonic::{Code, Status};
 
 use super::driver::Driver;
@@ -18,13 +21,23 @@ use super::state::{Origin, Request};
 use crate::client::options::DEFAULT_REPLY_LIMIT;
 use crate::wire::{FLUSH, MessageHeader, MethodName};
 
+/// The longest wait for a barrier that only announces the shutdown.
+const MAX_FAREWELL_WAIT: Duration = Duration::from_secs(1);
+
 impl Driver {
     /// Waits until the node has confirmed all one-way messages, or cannot do so.
     pub(super) async fn flush(self: &Arc<Self>) {
-        if self.info.messages.is_legacy && self.state.lock().unconfirmed() > 0 {
+        let (has_sent, is_confirmed) = {
+            let state = self.state.lock();
+            (state.has_sent_one_way(), state.unconfirmed() == 0)
+        };
+        if self.info.messages.is_legacy && (has_sent || !is_confirmed) {
             // A Go server drops its unsent replies at a half-close.
             self.info.drain.detached.wait().await;
             self.info.drain.wait_for_calls().await;
+        }
+        if has_sent && is_confirmed {
+            let _ = timeout(MAX_FAREWELL_WAIT, self.barrier()).await;
         }
         // A barrier confirms nothing if GOAWAY moves it to the next stream.
         while self.state.lock().unconfirmed() > 0 && self.barrier().await.is_ok() {}

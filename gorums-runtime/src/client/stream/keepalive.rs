@@ -45,7 +45,8 @@ impl KeepaliveMonitor {
         let Some(timer) = &mut self.0 else {
             return Poll::Pending;
         };
-        let (silence, interval) = (ready!(timer.poll(last, cx)), timer.interval());
+        ready!(timer.poll(last, cx));
+        let (silence, interval) = (timer.timeout(), timer.interval());
         Poll::Ready(Status::unavailable(format!(
             "the node sent nothing for {silence:?}, although it agreed to send something every {interval:?}"
         )))

@@ -1,5 +1,6 @@
 //! The read loop of a node stream.
 
+use std::error::Error;
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
@@ -62,15 +63,26 @@ impl Reader<'_> {
                 keepalive,
                 ..
             } = self;
+            let mut is_silent = false;
             let more = poll_fn(|cx| match messages.poll_more(cx) {
                 Poll::Pending => keepalive.poll(messages.received_at(), cx).map(|status| {
                     // Another stream on this connection would be just as silent.
                     self.connection.abort();
+                    is_silent = true;
                     Err(status)
                 }),
                 more => more,
             });
-            match more.await {
+            let more = more.await;
+            // Only a local status has a source.
+            let has_trailers = more.as_ref().map_or_else(
+                |status| !is_silent && status.source().is_none(),
+                |more| !more,
+            );
+            if let Some(reverse) = self.reverse.as_ref().filter(|_| has_trailers) {
+                reverse.mark_departed();
+            }
+            match more {
                 Ok(true) => {}
                 Ok(false) => {
                     self.driver.state.lock().complete(self.stream);

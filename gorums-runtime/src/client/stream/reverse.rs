@@ -81,8 +81,10 @@ impl ReverseService {
 pub(super) struct ReverseCalls {
     service: ReverseService,
     node: NodeId,
-    /// Cancelled when the node is removed or its manager is closed.
+    /// Cancels the one-way handlers: when the stream breaks, the node is removed or its manager is closed.
     closed: CancellationToken,
+    /// Whether the node ended the stream itself.
+    has_departed: AtomicBool,
     is_extended: bool,
     /// The capacity of the session's request queue.
     capacity: Capacity,
@@ -113,12 +115,18 @@ impl ReverseCalls {
         Self {
             service,
             node: node.id,
-            closed: node.tasks.closed().clone(),
+            closed: node.tasks.closed().child_token(),
+            has_departed: AtomicBool::new(false),
             is_extended: false,
             capacity,
             is_active: AtomicBool::new(false),
             state: Mutex::new(SessionState::Unopened(replies)),
         }
+    }
+
+    /// Records that the node ended the stream itself, which cancels no one-way handler.
+    pub(super) fn mark_departed(&self) {
+        self.has_departed.store(true, Ordering::Relaxed);
     }
 
     /// Records that the node may still be sending calls.
@@ -219,6 +227,9 @@ impl Drop for ReverseCalls {
     fn drop(&mut self) {
         // The replies can no longer be delivered, so the session is aborted.
         if let SessionState::Open { ended, .. } = self.state.get_mut() {
+            if !*self.has_departed.get_mut() {
+                self.closed.cancel();
+            }
             ended.cancel();
         }
     }

@@ -161,7 +161,10 @@ impl Request {
             Some(failure) => channel.push(*index, Event::Failed(failure, arrival.server)),
             None => {
                 let latency = arrival.measured(self.attempt.sent_at);
-                channel.push_reply(*index, message.payload(), latency, arrival.server)
+                let reader = channel.push_reply(*index, message.payload(), latency, arrival.server);
+                // No retry follows a reply, so a shutdown need not wait until the call is polled.
+                self.drain.iter().for_each(DrainToken::release);
+                reader
             }
         });
     }
@@ -522,6 +525,11 @@ impl StreamState {
             .iter()
             .filter(|(_, origin)| matches!(origin, Origin::OneWay(..)));
         waiting.count() + self.unacked.one_way() as usize
+    }
+
+    /// Returns whether the current stream has carried a one-way message.
+    pub(super) fn has_sent_one_way(&self) -> bool {
+        self.unacked.has_sent_one_way()
     }
 
     /// Returns the number of unconfirmed one-way messages of the draining streams.

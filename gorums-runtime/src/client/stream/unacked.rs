@@ -115,6 +115,10 @@ impl Unacked {
         self.sent.one_way.saturating_sub(self.read.one_way)
     }
 
+    pub(super) fn has_sent_one_way(&self) -> bool {
+        self.sent.one_way > 0
+    }
+
     /// Makes the next request the probe, so that its reply confirms all messages before it.
     pub(super) fn reset_probe(&mut self) {
         self.probe = None;

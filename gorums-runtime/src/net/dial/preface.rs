@@ -104,6 +104,8 @@ impl PrefacedIo {
     /// Dedicates the connection to bulk transfers.
     pub(crate) fn for_bulk(mut self) -> Self {
         self.bulk = Some(self.connection.budget().start_bulk());
+        // On a slow link, a probe would queue behind the transfer.
+        self.connection.tolerate_silence();
         self
     }
 

@@ -147,7 +147,13 @@ impl Reconnector {
 
     /// Aborts the connection with this signal. The next attempt prefers another of the node's IP addresses.
     pub(crate) fn abort_one(&self, signal: &Flag) {
-        self.0.dial.demote_last_address();
+        let last = self.last_address();
+        let is_last = |(address, abort): &(SocketAddr, Weak<Flag>)| {
+            Some(*address) == last && std::ptr::eq(abort.as_ptr(), signal)
+        };
+        if self.0.state.lock().connections.iter().any(is_last) {
+            self.0.dial.demote_last_address();
+        }
         signal.set();
     }
 

@@ -66,6 +66,11 @@ impl Http2Io {
         self.probe = Some(Probe::new(interval, has_failed));
     }
 
+    /// Stops detecting silence. No probe may be outstanding.
+    pub(crate) fn tolerate_silence(&mut self) {
+        self.probe = None;
+    }
+
     pub(crate) fn budget(&self) -> &IoBudget {
         &self.budget
     }

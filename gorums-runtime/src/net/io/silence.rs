@@ -48,8 +48,8 @@ impl SilenceTimer {
         self.interval * MAX_SILENT_INTERVALS
     }
 
-    /// Returns the length of the silence once the timeout has passed since `last`, the last receive time.
-    pub(crate) fn poll(&mut self, last: Instant, cx: &mut Context<'_>) -> Poll<Duration> {
+    /// Completes once the timeout has passed since `last`, the last receive time.
+    pub(crate) fn poll(&mut self, last: Instant, cx: &mut Context<'_>) -> Poll<()> {
         loop {
             ready!(Pin::new(&mut self.sleep).poll(cx));
             let now = Instant::now();
@@ -57,7 +57,7 @@ impl SilenceTimer {
             if now < overdue {
                 self.sleep = Deadline::at(overdue).timer();
             } else if self.overdue == Some(last) {
-                return Poll::Ready(now - last);
+                return Poll::Ready(());
             } else {
                 // The process may have been suspended while data arrived. Wait one more full
                 // interval so that it can read that data.
@@ -106,11 +106,11 @@ impl Probe {
     /// Fails if the server has been silent for too long. Wakes the task when a frame becomes due.
     #[inline]
     pub(super) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        let Poll::Ready(silence) = self.timer.poll(self.last_progress, cx) else {
+        if self.timer.poll(self.last_progress, cx).is_pending() {
             return Ok(());
-        };
+        }
         self.has_failed.set();
-        let message = format!("the node sent nothing for {silence:?}");
+        let message = format!("the node sent nothing for {:?}", self.timer.timeout());
         Err(io::Error::new(io::ErrorKind::TimedOut, message))
     }
 

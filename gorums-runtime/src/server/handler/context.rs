@@ -27,7 +27,7 @@ use crate::client::options::GROUP;
 use crate::net::tls::PeerCertificate;
 use crate::observe::metrics::{HandlerBurst, HandlerMeter, HandlerTimer};
 use crate::observe::telemetry;
-use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor, NodeId};
+use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor, NodeId, parse_grpc_timeout};
 use crate::server::limits::{OrphanPermit, Orphans};
 use crate::server::peer::{CallbackNode, NonMember, Peer};
 use crate::server::request::RequestStream;
@@ -61,10 +61,12 @@ type Handler<F> = Scoped<F>;
 ///
 /// # One-way handlers
 ///
-/// The sender of a one-way message does not wait for the handler, so its exit or a lost connection cancels nothing. The
-/// context is cancelled at the message's deadline, and at the end of the server's [grace period](crate::Server::grace).
-/// The handler's own calls do not inherit the message's deadline; they do inherit the [replica's
-/// timeout](crate::server::ReplicaServer::timeout).
+/// The sender of a one-way message does not wait for the handler, so its [orderly exit](crate::Manager::shutdown) does
+/// not cancel the context. A lost connection does, as do the message's deadline and the end of the server's [grace
+/// period](crate::Server::grace).
+///
+/// The handler's own calls do not inherit the message's deadline. Those without a timeout get a fresh one, as long as the
+/// message's. They do inherit the [replica's timeout](crate::server::ReplicaServer::timeout).
 ///
 /// A one-way handler that has outlived its sender's connection is an *orphan*, until its context and all clones are
 /// dropped. A server keeps 16,384 orphans per IP address and 65,536 in total, and cancels further ones.
@@ -375,7 +377,7 @@ impl Context {
     }
 
     /// Returns whether the caller cancelled the call, its connection was lost, or the deadline has passed.
-    /// [One-way handlers](Self#one-way-handlers) outlive their connection.
+    /// [One-way handlers](Self#one-way-handlers) outlive their sender's orderly exit.
     pub fn is_cancelled(&self) -> bool {
         self.is_abandoned() || self.state.deadline.has_passed()
     }
@@ -432,11 +434,13 @@ impl Context {
         self.abort_requests();
     }
 
-    /// Handles the loss of the call's stream: cancels a two-way call, and adds a one-way call to `orphans`.
-    pub(crate) fn disconnect(&self, orphans: &Orphans) {
+    /// Handles the end of the call's stream. If the sender `has_departed` in an orderly way, a one-way call joins
+    /// `orphans`. All other calls are cancelled.
+    pub(crate) fn disconnect(&self, orphans: &Orphans, has_departed: bool) {
         let state = Arc::downgrade(&self.state);
         let cancel = move || drop(state.upgrade().inspect(|state| state.abandoned.set()));
         if let Some(one_way) = self.state.one_way.get()
+            && (has_departed || self.state.is_rpc_near_deadline())
             && !self.is_abandoned()
             && let Some(permit) = orphans.admit(self.peer_address(), cancel)
         {
@@ -475,11 +479,30 @@ impl ContextState {
             one_way: OnceLock::new(),
         }
     }
+
+    /// Returns the timeout that the caller sent.
+    fn timeout(&self) -> Option<Duration> {
+        parse_grpc_timeout(match self.slot {
+            Some(_) => self.entries.iter().value_of(GRPC_TIMEOUT)?,
+            None => self.peer.metadata.get(GRPC_TIMEOUT)?.to_str().ok()?,
+        })
+    }
+
+    /// Returns whether this is a plain RPC in the second half of its timeout. Its client resets it at the deadline,
+    /// which can arrive a little early by the server's clock.
+    fn is_rpc_near_deadline(&self) -> bool {
+        let times = self.deadline.remaining().zip(self.timeout());
+        self.slot.is_none() && times.is_some_and(|(remaining, timeout)| remaining <= timeout / 2)
+    }
 }
 
 impl ParentCall for ContextState {
     fn deadline(&self) -> Deadline {
         self.one_way.get().map_or(self.deadline, |it| it.limit)
+    }
+
+    fn default_timeout(&self) -> Option<Duration> {
+        self.one_way.get().and_then(|_| self.timeout())
     }
 
     fn is_abandoned(&self) -> bool {

@@ -215,7 +215,7 @@ impl Stream for ReplyStream {
 
 impl Drop for ReplyStream {
     fn drop(&mut self) {
-        self.context.disconnect(&self.shared.orphans);
+        self.context.disconnect(&self.shared.orphans, false);
     }
 }
 

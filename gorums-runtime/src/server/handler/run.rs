@@ -95,7 +95,7 @@ impl Drop for RunToCompletion {
         let Some(handler) = self.handler.take() else {
             return;
         };
-        self.context.disconnect(&self.shared.orphans);
+        self.context.disconnect(&self.shared.orphans, false);
         // Without a runtime, the server is gone and the handler cannot continue.
         if let Ok(runtime) = Handle::try_current() {
             let handler = delayable(guarded(self.context.method(), handler));

@@ -48,6 +48,8 @@ pub(super) struct Scheduler {
     pub(super) last_method: usize,
     /// Whether the client has sent its last request. It may still reply to reverse calls.
     pub(super) is_last: bool,
+    /// Whether the client has sent a barrier after its last one-way message, as it does at its shutdown.
+    pub(super) is_flushed: bool,
     /// Whether the client has half-closed the stream.
     pub(super) closed: bool,
     /// Whether new requests are rejected. The stream is still read, for cancellations and replies to reverse calls.
@@ -274,11 +276,11 @@ impl Scheduler {
     }
 
     /// Disconnects the contexts of all running handlers, and drops the backlog.
-    pub(super) fn disconnect(&mut self, orphans: &Orphans) {
+    pub(super) fn disconnect(&mut self, orphans: &Orphans, has_departed: bool) {
         (self.backlog, self.pending_ordering) = Default::default();
-        self.released.disconnect(orphans);
+        self.released.disconnect(orphans, has_departed);
         if let Some(running) = &self.current {
-            running.context.disconnect(orphans);
+            running.context.disconnect(orphans, has_departed);
         }
     }
 
@@ -389,10 +391,10 @@ impl ReleasedHandlers {
     }
 
     /// Disconnects the contexts of all handlers.
-    fn disconnect(&self, orphans: &Orphans) {
+    fn disconnect(&self, orphans: &Orphans, has_departed: bool) {
         let contexts = std::mem::take(&mut self.0.state.lock().contexts);
         for context in contexts.values() {
-            context.disconnect(orphans);
+            context.disconnect(orphans, has_departed);
         }
     }
 

@@ -85,7 +85,12 @@ impl Session {
             .meter
             .note_waiting(&mut scheduler.reported_backlog, 0);
         // Running handlers can no longer reply.
-        scheduler.disconnect(&self.shared.orphans);
+        // A client without the extensions departs with a half-close. For reverse calls, the stream's reader decides.
+        let has_departed = scheduler.is_flushed
+            || scheduler.is_last
+            || (scheduler.closed && !self.extended)
+            || self.is_reverse;
+        scheduler.disconnect(&self.shared.orphans, has_departed);
         if let Err(status) = outcome {
             let is_unread = matches!(status.code(), Code::ResourceExhausted | Code::Aborted);
             let _ = self.error.set(status.clone());
@@ -348,6 +353,10 @@ impl Session {
         scheduler: &mut Scheduler,
     ) -> Result<(), Status> {
         let name = message.method();
+        let is_one_way = || {
+            CallNumber::received(message.number()).is_some_and(|it| it.one_way_index().is_some())
+        };
+        scheduler.is_flushed = name == FLUSH_NAME || (scheduler.is_flushed && !is_one_way());
         if scheduler.is_rejecting {
             return self.reject(&message, &self.rejection(), scheduler);
         }

@@ -84,8 +84,11 @@ impl Checker<'_> {
         };
         let expires = |expiry| self.expires_unhandled(id, call, node, expiry);
 
-        self.causes(call, node, Duration::MAX).next().is_some()
-            || self.is_cut_off(call, node, Duration::MAX)
+        // Once a later call has reached the node, no later event can explain the loss.
+        let overtaken_at = self.overtaken_at(id, call, node).unwrap_or(Duration::MAX);
+
+        self.causes(call, node, overtaken_at).next().is_some()
+            || self.is_cut_off(call, node, overtaken_at)
             || self.is_duplicate(call, node)
             || self.may_miss_handover(call, false)
             || Exception::Thrifty.waives(Graceful, plan.is_thrifty)
@@ -124,18 +127,27 @@ impl Checker<'_> {
         let Some(expiry) = expiry.map(|expiry| expiry.saturating_sub(TIMER_SLACK)) else {
             return false;
         };
-        let is_overtaken = self.is_ordered(call)
-            && self.history.runs.iter().any(|run| {
-                let later = &self.history.calls[run.call];
-                (run.node, later.process, later.plan.lane) == (node, call.process, call.plan.lane)
-                    && run.call > id
-                    && run.started < expiry
-                    && self.is_ordered(later)
-            });
+        let is_overtaken = self
+            .overtaken_at(id, call, node)
+            .is_some_and(|at| at < expiry);
         // The check for silent losses counts the reports of one-way messages.
         !is_overtaken
             && (call.plan.kind.is_one_way()
                 || self.is_reported(call, node, Code::DeadlineExceeded, expiry))
+    }
+
+    /// Returns when `node` first started a request that guarantee 2 orders after `call`.
+    fn overtaken_at(&self, id: usize, call: &Call, node: NodeId) -> Option<Duration> {
+        let later_runs = self.history.runs.iter().filter(|run| {
+            let later = &self.history.calls[run.call];
+            (run.node, later.process, later.plan.lane) == (node, call.process, call.plan.lane)
+                && run.call > id
+                && self.is_ordered(later)
+        });
+        later_runs
+            .map(|run| run.started)
+            .min()
+            .filter(|_| self.is_ordered(call))
     }
 
     /// Returns whether `node_errors()` may have reported `code` for `node`, no earlier than `since`.
@@ -167,14 +179,24 @@ impl Checker<'_> {
 
     /// Returns the earliest time at which `call` may expire.
     fn deadline(&self, call: &Call) -> Option<Duration> {
-        let inherited = call.parent.and_then(|run| {
-            let parent = &self.history.calls[self.history.runs[run].call];
-            // A one-way message has no caller that waits for its handler.
-            self.deadline(parent)
-                .filter(|_| !parent.plan.kind.is_one_way())
-        });
-        let own = call.plan.timeout.map(|timeout| call.started + timeout);
+        let parent = call
+            .parent
+            .map(|run| &self.history.calls[self.history.runs[run].call]);
+        // A one-way message has no caller that waits for its handler.
+        let inherited = parent
+            .filter(|parent| !parent.plan.kind.is_one_way())
+            .and_then(|parent| self.deadline(parent));
+        let own = self.timeout(call).map(|timeout| call.started + timeout);
         own.into_iter().chain(inherited).min()
+    }
+
+    /// Returns the timeout of `call`: its own, or else that of the one-way message whose handler makes it.
+    fn timeout(&self, call: &Call) -> Option<Duration> {
+        call.plan.timeout.or_else(|| {
+            let parent = &self.history.calls[self.history.runs[call.parent?].call];
+            let remaining = self.deadline(parent)?.saturating_sub(parent.started);
+            parent.plan.kind.is_one_way().then_some(remaining)
+        })
     }
 
     pub(super) fn has_expired(&self, call: &Call, time: Duration) -> bool {
@@ -198,7 +220,7 @@ impl Checker<'_> {
             .is_some_and(|run| self.history.runs[run].is_cancelled)
     }
 
-    /// Returns whether the handler of a one-way message may be cancelled. The loss of its sender is no reason.
+    /// Returns whether the handler of a one-way message may be cancelled. Its sender's orderly exit is no reason.
     pub(super) fn explains_cancellation(&self, call: &Call, run: &Run) -> bool {
         // A client has no grace period for its handlers.
         let has_ended = |exit: Exit| {
@@ -206,13 +228,12 @@ impl Checker<'_> {
                 && (!self.is_orderly(exit)
                     || Exception::ReverseCall.waives(Graceful, call.is_reverse))
         };
-        let is_removed = || {
-            self.causes(call, run.node, run.ended())
-                .any(|it| it == Cause::NodeRemoval)
-        };
         self.has_expired(call, run.ended())
             || self.exit(run.process).is_some_and(has_ended)
-            || Exception::ReverseCall.waives(Graceful, call.is_reverse && is_removed())
+            || self.causes(call, run.node, run.ended()).next().is_some()
+            || self.is_cut_off(call, run.node, run.ended())
+            || self.is_duplicate(call, run.node)
+            || self.may_miss_handover(call, true)
     }
 
     /// Returns whether guarantee 2 orders `call` among the other calls of its lane.

@@ -229,7 +229,7 @@ fn parked_messages_stay_in_order_after_a_cancellation() {
     stand(&calls[3], 100);
     // It would fit, but must not overtake the parked messages.
     assert!(!state.has_capacity(1));
-    assert!(state.cancel(calls[2].number).is_none());
+    assert!(state.cancel(calls[2].number).is_some());
     assert_eq!(sent(&mut state), [1, 2, 4]);
     assert!(state.has_capacity(1));
 }

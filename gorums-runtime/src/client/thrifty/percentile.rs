@@ -1,8 +1,51 @@
 //! Percentiles of recent latencies.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
+
+use crate::rpc::NodeId;
+use crate::util::Mutex;
+
+/// A percentile of each node's latency. It describes the calls of one policy, so it is not part of the node's health.
+#[derive(Debug)]
+pub(super) struct Percentile {
+    share: f64,
+    /// The result until there are enough samples.
+    fallback: Duration,
+    windows: Mutex<HashMap<NodeId, Window>>,
+}
+
+impl Percentile {
+    pub(super) fn new(share: f64, fallback: Duration) -> Self {
+        Self {
+            share,
+            fallback,
+            windows: Mutex::default(),
+        }
+    }
+
+    pub(super) fn of(&self, node: NodeId) -> Duration {
+        let mut windows = self.windows.lock();
+        let measured = windows
+            .get_mut(&node)
+            .and_then(|it| it.percentile(self.share));
+        measured.unwrap_or(self.fallback)
+    }
+
+    pub(super) fn add(&self, node: NodeId, latency: Duration) {
+        let mut windows = self.windows.lock();
+        windows.entry(node).or_insert_with(Window::new).add(latency);
+    }
+}
+
+/// A clone has the same settings, and no samples.
+impl Clone for Percentile {
+    fn clone(&self) -> Self {
+        Self::new(self.share, self.fallback)
+    }
+}
 
 /// The duration of each half of a window.
 const HALF_WINDOW: Duration = Duration::from_secs(10);
@@ -16,7 +59,7 @@ const BUCKETS: usize = (u64::BITS * SUB_BUCKETS) as usize;
 
 /// A histogram of the latencies of the last ten to twenty seconds.
 #[derive(Debug)]
-pub(super) struct Window {
+struct Window {
     started_at: Instant,
     current: Half,
     previous: Half,
@@ -29,7 +72,7 @@ struct Half {
 }
 
 impl Window {
-    pub(super) fn new() -> Self {
+    fn new() -> Self {
         Self {
             started_at: Instant::now(),
             current: Half::new(),
@@ -37,14 +80,14 @@ impl Window {
         }
     }
 
-    pub(super) fn add(&mut self, latency: Duration) {
+    fn add(&mut self, latency: Duration) {
         self.slide();
         self.current.counts[bucket(latency)] += 1;
         self.current.total += 1;
     }
 
     /// Returns the `share` quantile of the latencies, or `None` if there are too few samples.
-    pub(super) fn percentile(&mut self, share: f64) -> Option<Duration> {
+    fn percentile(&mut self, share: f64) -> Option<Duration> {
         self.slide();
         let total = self.current.total + self.previous.total;
         if total < MIN_SAMPLES {

@@ -1,11 +1,14 @@
 //! Thrifty calls, which contact one quorum first, and the strategies that pick it.
 
+mod percentile;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use gorums_quorum::Quorums;
 use tonic::Code;
 
+use self::percentile::Percentile;
 use crate::rpc::NodeId;
 use crate::util::{TokenBucket, comma_separated, debug_fields, debug_is_text};
 
@@ -28,14 +31,15 @@ const DEFAULT_MAX_TOKENS: u32 = 10;
 /// Otherwise, a thrifty call behaves like any other. A node that was not contacted counts as neither
 /// a reply nor a failure. Deadlines, interceptors and
 /// [`cancel_rest`](crate::CallOptions::cancel_rest) apply as usual, except that `cancel_rest` lets
-/// a unary probe finish. The method must be declared idempotent in its proto file; see
+/// a unary probe run for two more seconds. The method must be declared idempotent in its proto file; see
 /// [`CallOptions::with_thrifty`](crate::CallOptions::with_thrifty).
 ///
 /// **Replacements reorder writes.** A replacement or hedged request is sent after the requests of
 /// calls that started later, so a node may apply two writes in reverse order even if both succeed.
 /// Use thrifty calls for reads, or for writes that carry a version which the replica compares.
 ///
-/// Reuse one `Thrifty` for many calls. All calls that use it or its clones share the hedging budget.
+/// Reuse one `Thrifty` for many calls. All calls that use it or its clones share the hedging budget
+/// and the percentiles.
 ///
 /// ```no_run
 /// # use gorums_runtime::errors::QuorumCallError;
@@ -66,14 +70,10 @@ struct Shared {
 }
 
 /// The time to wait for a node before sending a hedged request.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Delay {
+#[derive(Clone, Debug)]
+enum Delay {
     Fixed(Duration),
-    /// A percentile of the node's latency, or `fallback` until there are enough samples.
-    Percentile {
-        share: f64,
-        fallback: Duration,
-    },
+    Percentile(Percentile),
 }
 
 impl Thrifty {
@@ -139,7 +139,7 @@ impl Thrifty {
     /// Contacts a replacement for any node that exceeds a percentile of its own recent latency.
     ///
     /// `share` is the percentile as a fraction, such as 0.95. It is computed over the node's
-    /// replies to the same method in the last 10 to 20 seconds. Until there are 100 samples, the delay is `fallback`.
+    /// replies to this policy in the last 10 to 20 seconds. Until there are 100 samples, the delay is `fallback`.
     ///
     /// Choose `share` well below the fraction of replies that are fast. If 1 % of replies are slow,
     /// 0.99 yields the latency of a slow reply. The delay is never less than the timer resolution
@@ -153,7 +153,7 @@ impl Thrifty {
             share > 0.0 && share < 1.0,
             "the percentile must be greater than 0 and less than 1, got {share}"
         );
-        self.set(|shared| shared.delay = Some(Delay::Percentile { share, fallback }))
+        self.set(|shared| shared.delay = Some(Delay::Percentile(Percentile::new(share, fallback))))
     }
 
     /// Replaces a failed node only if its error has one of these codes. By default, any error
@@ -172,9 +172,10 @@ impl Thrifty {
     /// once, instead of one per call. This follows gRPC's retry throttling (gRFC A6). Replacing a
     /// failed node does not take a token, nor does replacing a demoted node with a healthy one.
     ///
-    /// An empty budget does not let one hung node fail a call. After half of its timeout, a call
-    /// contacts the remaining nodes if another node has replied promptly. Otherwise, it may borrow
-    /// the tokens for that, unless the budget is already in debt.
+    /// After half of its timeout, a call also contacts the remaining nodes without tokens, if a node
+    /// has fallen silent while others reply. If no node replies, one call at a time may borrow the
+    /// tokens to find out whether all are slow. A single hung node therefore fails no call, provided
+    /// that a reply takes less than half of the timeout, or a quarter for a quorum of one.
     ///
     /// # Panics
     ///
@@ -200,9 +201,24 @@ impl Thrifty {
         self.0.strategy.pick()
     }
 
-    /// Returns the hedging delay, or `None` if hedging is disabled.
-    pub(crate) fn delay(&self) -> Option<Delay> {
-        self.0.delay
+    /// Returns whether hedging is enabled.
+    pub(crate) fn hedges(&self) -> bool {
+        self.0.delay.is_some()
+    }
+
+    /// Returns the hedging delay for `node`, or `None` if hedging is disabled.
+    pub(crate) fn delay(&self, node: NodeId) -> Option<Duration> {
+        Some(match self.0.delay.as_ref()? {
+            Delay::Fixed(delay) => *delay,
+            Delay::Percentile(percentile) => percentile.of(node),
+        })
+    }
+
+    /// Adds a sample to the percentile that determines the hedging delay.
+    pub(crate) fn record_latency(&self, node: NodeId, latency: Duration) {
+        if let Some(Delay::Percentile(percentile)) = &self.0.delay {
+            percentile.add(node, latency);
+        }
     }
 
     pub(crate) fn budget(&self) -> &TokenBucket {
