@@ -90,11 +90,15 @@ async fn retry_budget_bounds_the_load_on_each_node() {
 #[tokio::test(start_paused = true)]
 async fn hung_node_fails_no_call_on_long_links_or_after_a_slow_period() {
     on_both(async |transport| {
-        for (system, round_trip_ms) in [(Quorums::majority(IDS), 200), (Quorums::any(IDS), 2)] {
+        for (system, round_trip_ms, max_tokens) in [
+            (Quorums::majority(IDS), 200, 0),
+            (Quorums::any(IDS), 2, 0),
+            (Quorums::any(IDS), 2, 5),
+        ] {
             let cluster = Cluster::start(transport, [round_trip_ms; 3]);
             let disk = cluster.client().await;
             let thrifty = Thrifty::in_order(&system, IDS).hedge_after((round_trip_ms + 20) * MS);
-            let thrifty = thrifty.hedge_budget(0.0, 0);
+            let thrifty = thrifty.hedge_budget(0.0, max_tokens);
             let call = || {
                 disk.read(EMPTY)
                     .with_thrifty(&thrifty)

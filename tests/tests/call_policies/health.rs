@@ -8,10 +8,10 @@ use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, Nod
 use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{CallOptions, Thrifty};
 use tests::on_both;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, ids};
 use crate::hedging::read;
 
 #[tokio::test(start_paused = true)]
@@ -153,6 +153,7 @@ async fn demoted_spare_is_restored_or_tried_when_another_node_hangs() {
             let cluster = Cluster::start(transport, [2; 3]);
             let disk = cluster.client().await;
             let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS);
+            read(&disk, &thrifty, 1).await;
             cluster.replica(2).failures = vec![Code::Unavailable];
             disk.read(EMPTY).all().await.expect_err("as injected");
             read(&disk, &thrifty, healthy_reads).await;
@@ -180,6 +181,71 @@ async fn fast_errors_do_not_improve_a_nodes_rank() {
         read(&disk, &thrifty, 500).await;
         let counts = cluster.take_request_counts();
         assert!(counts[2] < 25, "{counts:?}");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_replies_do_not_attract_calls_that_would_not_wait_for_them() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]);
+        let disk = cluster.client().await;
+        let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS).hedge_after(20 * MS);
+        cluster.replica(0).delay = 100 * MS;
+        let latencies = read(&disk, &thrifty, 300).await;
+        assert!(latencies[280] < 10 * MS, "{latencies:?}");
+
+        cluster.replica(0).delay = Duration::ZERO;
+        read(&disk, &thrifty, 60).await;
+        cluster.take_request_counts();
+        read(&disk, &thrifty, 10).await;
+        assert_eq!(cluster.take_request_counts(), [10, 10, 0]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_do_not_wait_while_a_far_node_is_measured() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2, 4, 6, 300, 400]);
+        let disk = cluster.client().await;
+        let thrifty = Thrifty::fastest(&Quorums::majority(ids::<5>()));
+        let mut failures = 0;
+        for _ in 0..100 {
+            let call = disk.read(EMPTY).with_thrifty(&thrifty).majority();
+            failures += usize::from(timeout(100 * MS, call).await.is_err());
+        }
+        // One call in 64 picks a random quorum.
+        assert!(failures <= 5, "{failures}");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn handler_that_is_unavailable_demotes_its_node_for_one_method() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]);
+        let disk = cluster.client().await;
+        cluster.replica(0).failures = vec![Code::Unavailable];
+        disk.write(EMPTY).all().await.expect_err("not the leader");
+        read(&disk, &Thrifty::in_order(&Quorums::majority(IDS), IDS), 1).await;
+        assert_eq!(cluster.take_request_counts(), [2, 2, 1]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_node_is_avoided_although_all_exceed_the_hedging_delay() {
+    on_both(async |transport| {
+        for round_trips in [[40; 3], [40, 2, 40]] {
+            let cluster = Cluster::start(transport, round_trips);
+            let disk = cluster.client().await;
+            let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS).hedge_after(20 * MS);
+            read(&disk, &thrifty, 50).await;
+            cluster.replica(0).delay = 300 * MS;
+            let latencies = read(&disk, &thrifty, 500).await;
+            assert!(latencies[450] < 50 * MS, "{latencies:?}");
+        }
     })
     .await;
 }

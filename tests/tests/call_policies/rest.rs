@@ -1,10 +1,12 @@
 //! The responses that remain after a quorum call is decided.
 
 use futures::StreamExt;
-use gorums_runtime::Retry;
+use gorums_runtime::{Context, Retry, System, testing};
+use tests::generated::disk::Job;
+use tests::generated::disk::disk_gorums::{DiskConfiguration, DiskReplica, DiskReplicaServer};
 use tests::on_both;
 use tokio::time::{Instant, sleep};
-use tonic::Code;
+use tonic::{Code, Status};
 
 use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT};
 
@@ -86,4 +88,53 @@ async fn max_lag_ends_the_retries_of_the_rest() {
         assert_eq!(start.elapsed(), TIMEOUT);
     })
     .await;
+}
+
+/// A replica whose writes with a wait first write to all members, and fail like the first straggler.
+struct Coordinator(DiskConfiguration);
+
+impl DiskReplica for Coordinator {
+    async fn write(&self, _: &Context, job: Job) -> Result<Job, Status> {
+        if job == EMPTY {
+            return Ok(job);
+        }
+        let (_, mut rest) = self.0.write(EMPTY).majority().with_rest().await?;
+        Ok(rest.next().await.expect("a straggler").1?)
+    }
+
+    async fn read(&self, _: &Context, job: Job) -> Result<Job, Status> {
+        Ok(job)
+    }
+
+    async fn poll(&self, _: &Context, job: Job) -> Result<Job, Status> {
+        Ok(job)
+    }
+
+    async fn get(&self, _: &Context, job: Job) -> Result<Job, Status> {
+        Ok(job)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn self_deadlock_through_the_rest_is_detected() {
+    let coordinator = |system: &System| {
+        DiskReplicaServer::new(Coordinator(DiskConfiguration::new(system.configuration())))
+    };
+    let systems = testing::systems(3, coordinator).await.expect("they start");
+    systems.connected().await;
+    let own = systems.system(IDS[0]).configuration().first(1);
+    let call = DiskConfiguration::new(own.expect("itself")).write(Job {
+        wait_ms: 1,
+        ..EMPTY
+    });
+    let error = call
+        .with_timeout(60 * SECOND)
+        .first()
+        .await
+        .expect_err("it waits for itself");
+    assert_eq!(
+        error.errors()[0].code(),
+        Code::FailedPrecondition,
+        "{error}"
+    );
 }

@@ -75,13 +75,16 @@ async fn shutdown_waits_for_replacements_and_reports_only_contacted_nodes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn shutdown_does_not_wait_until_a_delivered_reply_is_read() {
-    let cluster = Cluster::start(Transport::NodeStream, [2; 3]);
-    let (manager, disk) = cluster.connect().await;
-    let node = disk.node(IDS[0]).expect("a node");
-    let reply = node.get(EMPTY).with_retry(Retry::attempts(3)).send();
-    manager.shutdown(SECOND).await.expect("answered");
-    reply.await.expect("a reply");
+async fn shutdown_does_not_wait_until_a_final_answer_is_read() {
+    for failure in [None, Some(Code::NotFound)] {
+        let cluster = Cluster::start(Transport::NodeStream, [2; 3]);
+        let (manager, disk) = cluster.connect().await;
+        cluster.replica(0).failures.extend(failure);
+        let node = disk.node(IDS[0]).expect("a node");
+        let answer = node.get(EMPTY).with_retry(Retry::attempts(3)).send();
+        manager.shutdown(SECOND).await.expect("answered");
+        assert_eq!(answer.await.err().map(|error| error.code()), failure);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -51,22 +51,7 @@ impl Host {
     /// Starts a server that echoes each request after `delay`. Like Gorums for Go, it sends no keepalives, and sends
     /// its response headers with the first reply.
     pub(crate) fn go(delay: Duration) -> (Self, ManagerBuilder) {
-        Self::start(move |socket| async move {
-            let mut connection = h2::server::handshake(socket).await.expect("HTTP/2");
-            while let Some(Ok((request, mut respond))) = connection.accept().await {
-                tokio::spawn(async move {
-                    let (mut requests, mut replies) = (request.into_body(), None);
-                    while let Some(Ok(data)) = requests.data().await {
-                        sleep(delay).await;
-                        if replies.is_none() {
-                            replies = respond.send_response(response(&[]), false).ok();
-                        }
-                        replies.as_mut()?.send_data(data, false).ok()?;
-                    }
-                    Some(())
-                });
-            }
-        })
+        Self::start(move |socket| echo(socket, delay))
     }
 
     pub(crate) fn connections(&self) -> usize {
@@ -79,6 +64,24 @@ impl Host {
             link.set_paused(true);
             link.reversed().set_paused(true);
         }
+    }
+}
+
+/// Serves one connection as [`Host::go`] does.
+pub(crate) async fn echo(socket: Socket, delay: Duration) {
+    let mut connection = h2::server::handshake(socket).await.expect("HTTP/2");
+    while let Some(Ok((request, mut respond))) = connection.accept().await {
+        tokio::spawn(async move {
+            let (mut requests, mut replies) = (request.into_body(), None);
+            while let Some(Ok(data)) = requests.data().await {
+                sleep(delay).await;
+                if replies.is_none() {
+                    replies = respond.send_response(response(&[]), false).ok();
+                }
+                replies.as_mut()?.send_data(data, false).ok()?;
+            }
+            Some(())
+        });
     }
 }
 

@@ -2,4 +2,5 @@
 
 mod fixture;
 mod hang_up;
+mod one_connection;
 mod silence;

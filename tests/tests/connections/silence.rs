@@ -12,9 +12,10 @@ use gorums_runtime::{CallOptions, Manager, ManagerBuilder};
 use tests::golden::streaming::Chunk;
 use tests::golden::streaming::transfer_client::TransferClient;
 use tests::golden::streaming::transfer_gorums::TransferReplicaServer;
+use tests::numbered::numbered_client::NumberedClient;
 use tests::numbered::numbered_gorums::NumberedNode;
 use tests::numbered_replica::request;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
 use crate::fixture::{Host, SECOND, connect};
@@ -141,4 +142,17 @@ async fn slow_upload_to_a_tonic_server_is_not_mistaken_for_silence() {
     let content = vec![b'a'; 10_000];
     let upload = client.upload(stream::iter(vec![Chunk { content }; 40]));
     assert_eq!(upload.await.expect("slow").into_inner().length, 400_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_bulk_connection_is_replaced_once_a_stream_has_failed() {
+    let (host, builder) = Host::gorums_rs();
+    let (_manager, node) = connect(builder).await;
+    let mut bulk = NumberedClient::new(node.as_node().channel());
+    node.call(request(0)).await.expect("a reply");
+    bulk.call(request(1)).await.expect("a reply");
+    host.silence();
+    let outcome = timeout(2 * DETECTION_TIME, bulk.call(request(2))).await;
+    outcome.expect("noticed").expect_err("silent");
+    bulk.call(request(3)).await.expect("a new connection");
 }

@@ -279,7 +279,12 @@ async fn shutdown_of_the_sender_cancels_no_one_way_handler() {
 
 #[tokio::test(start_paused = true)]
 async fn orderly_exit_spares_handlers_whose_messages_were_already_confirmed() {
-    for options in [|it| it, ManagerBuilder::legacy_protocol] {
+    let clients = [|it| it, ManagerBuilder::legacy_protocol];
+    // The reply arrives before or during the shutdown.
+    for (options, pause) in clients
+        .into_iter()
+        .flat_map(|it| [(it, SECOND), (it, Duration::ZERO)])
+    {
         let cluster = Cluster::start(1);
         let relay = Relay::to(&cluster.network).await;
         let host = Host::start(Server::new(relay.service()));
@@ -289,8 +294,13 @@ async fn orderly_exit_spares_handlers_whose_messages_were_already_confirmed() {
         // The next call reuses the context of this message, and its reply confirms both messages.
         assert!(Kind::Unicast.send(&sender, request(1)).await);
         let node = sender.nodes().next().expect("a node");
-        node.call(request(1)).await.expect("a reply");
-        manager.shutdown(SECOND).await.expect("all is confirmed");
+        let call = node.call(request(1)).start();
+        sleep(pause).await;
+        manager
+            .shutdown(2 * SECOND)
+            .await
+            .expect("all is confirmed");
+        call.await.expect("a reply");
         sleep(2 * WORK).await;
         assert_eq!(relay.outcomes(), [3, 0, 0]);
     }

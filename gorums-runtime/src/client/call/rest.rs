@@ -13,6 +13,7 @@ use tonic::Status;
 
 use super::responses::{Response, RunningResponses};
 use crate::client::fan_out::NodeState;
+use crate::client::nested::Waiter;
 use crate::client::node_state::NodeError;
 use crate::rpc::{Deadline, DeadlineTimer};
 use crate::util::{debug_fields, delayable};
@@ -35,10 +36,12 @@ use crate::util::{debug_fields, delayable};
 ///
 /// Waiting for the next item is cancel safe. If the stream is dropped, the pending requests
 /// continue without further retries, unless the call has
-/// [`cancel_rest`](crate::QuorumCall::cancel_rest).
+/// [`cancel_rest`](crate::QuorumCall::cancel_rest). Either takes effect when the background task next
+/// runs.
 pub struct Rest<R: Message + Default + 'static> {
     errors: VecDeque<NodeError>,
     responses: mpsc::Receiver<Response<R>>,
+    waiter: Waiter,
 }
 
 impl<R: Message + Default + 'static> Rest<R> {
@@ -63,12 +66,14 @@ impl<R: Message + Default + 'static> Rest<R> {
             lag: Deadline::since(decided_at, max_lag).timer(),
             cancel_rest,
         };
+        let waiter = Waiter::new();
         if task.stragglers.fan_out.pending() > 0 {
-            runtime.spawn(delayable(Box::new(task).run()));
+            runtime.spawn(delayable(waiter.clone().run(Box::new(task).run())));
         }
         Self {
             errors: errors.into(),
             responses,
+            waiter,
         }
     }
 }
@@ -79,7 +84,10 @@ impl<R: Message + Default + 'static> Stream for Rest<R> {
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         match self.errors.pop_front() {
             Some(error) => Poll::Ready(Some((error.node_id(), Err(error)))),
-            None => self.responses.poll_recv(cx),
+            None => {
+                self.waiter.register();
+                self.responses.poll_recv(cx)
+            }
         }
     }
 }

@@ -14,6 +14,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use super::encoded::Encoded;
 use crate::client::node::Node;
 use crate::client::node_state::DrainToken;
+use crate::client::options::Retry;
 use crate::rpc::{Deadline, DeadlineTimer, Envelope};
 use crate::wire::CallNumber;
 
@@ -21,7 +22,7 @@ use crate::wire::CallNumber;
 pub(super) struct Attempts {
     /// Indexed like the nodes of the call.
     slots: Box<[Slot]>,
-    retains_requests: bool,
+    retry: Option<Retry>,
     timer: Option<(Instant, DeadlineTimer)>,
 }
 
@@ -47,7 +48,7 @@ impl Attempts {
         nodes: &[Node],
         number: CallNumber,
         envelope: &Envelope,
-        retains_requests: bool,
+        retry: Option<Retry>,
     ) -> Box<Self> {
         // A reply stream may never end, so a shutdown does not wait for it.
         let is_awaited = !envelope.method.streams_replies();
@@ -62,7 +63,7 @@ impl Attempts {
         };
         Box::new(Self {
             slots: nodes.iter().map(slot).collect(),
-            retains_requests,
+            retry,
             timer: None,
         })
     }
@@ -79,7 +80,7 @@ impl Attempts {
         request: &impl Message,
         indices: impl IntoIterator<Item = usize>,
     ) {
-        if self.retains_requests {
+        if self.retry.is_some() {
             let request = Serialized(request.encode_to_vec().into());
             for index in indices {
                 self.slots[index].request = request.clone();
@@ -92,7 +93,7 @@ impl Attempts {
         let hold = &mut self.slots[index].hold;
         let token = match hold {
             Hold::None => return None,
-            Hold::Standby(_) => node.info().drain.track_call(),
+            Hold::Standby(_) => node.info().drain.track_call().with_retry(self.retry),
             Hold::Contacted(token) => DrainToken::clone(token),
         };
         *hold = Hold::Contacted(DrainToken::clone(&token));

@@ -97,7 +97,7 @@ impl InFlight {
             }
         };
         let attempts = (retry.is_some() || thrifty.is_some())
-            .then(|| Attempts::new(nodes, number, &envelope, retry.is_some()));
+            .then(|| Attempts::new(nodes, number, &envelope, retry));
         let selection = thrifty.map(|thrifty| Selection::new(thrifty, method, deadline, now));
         Self {
             state: CallState::new(nodes.len(), now, deadline, retry, selection),

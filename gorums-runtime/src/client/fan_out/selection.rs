@@ -12,12 +12,11 @@ use crate::client::node_state::{Attempt, Standing};
 use crate::client::thrifty::{Pick, Thrifty};
 use crate::rpc::{Deadline, MethodDescriptor, NodeId};
 
-/// A node is tried ahead of measured nodes until it has this many samples, so that a slow first
-/// reply does not displace it.
+/// A ranked node is probed until it has this many samples, so that one slow reply does not displace it.
 const MIN_SAMPLES: usize = 2;
 
-/// The shortest wait for tokens, which avoids a busy loop.
-const MIN_RECHECK_DELAY: Duration = Duration::from_millis(1);
+/// No wait is shorter than this. For the wait for tokens, that also avoids a busy loop.
+const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
 
 /// The cost of including a node in the quorum. A quorum costs as much as its most expensive node.
 mod cost {
@@ -25,6 +24,8 @@ mod cost {
     pub(super) const AWAITED: u64 = 1;
     /// The node's rank is added to this cost.
     pub(super) const NOT_CONTACTED: u64 = 2;
+    /// The node's latency is added to this cost.
+    pub(super) const SLOW: u64 = 1 << 61;
     /// The age of the node's latest failure is subtracted from this cost.
     pub(super) const DEMOTED: u64 = 1 << 62;
     pub(super) const ABANDONED: u64 = u64::MAX;
@@ -43,9 +44,10 @@ pub(super) struct Selection {
     thrifty: Thrifty,
     method: &'static MethodDescriptor,
     deadline: Deadline,
+    timeout: Option<Duration>,
     /// `None` unless the call is hedged and has a deadline.
     last_chance: Option<LastChance>,
-    /// The demoted nodes that were contacted in addition to the first quorum.
+    /// The nodes that were contacted in addition to the first quorum.
     probes: Vec<usize>,
     needs_replacement: bool,
     /// Whether a node's state has changed since the last choice.
@@ -67,6 +69,8 @@ struct View<'a> {
     states: &'a [NodeState],
     nodes: &'a [Node],
     standings: Vec<Standing>,
+    /// Whether each node's recent replies took longer than the timeout, or than a hedge would take.
+    is_slow: Vec<bool>,
     now: Instant,
 }
 
@@ -86,6 +90,7 @@ impl Selection {
             thrifty,
             method,
             deadline,
+            timeout: deadline.instant().map(|end| end - now),
             last_chance,
             probes: Vec::new(),
             needs_replacement: false,
@@ -158,16 +163,10 @@ impl Selection {
         if is_awaiting && !is_hedging && !needs_replacement {
             return Vec::new();
         }
-        let standings = nodes.iter().map(|node| node.health().standing(self.method));
-        let view = View {
-            states,
-            nodes,
-            standings: standings.collect(),
-            now,
-        };
+        let view = self.view(states, nodes, now);
         let mut contacts = Vec::new();
         if view.uncontacted().len() == nodes.len() {
-            contacts = self.first_quorum(&view, now);
+            contacts = self.first_quorum(&view);
         } else if needs_replacement {
             contacts = view.uncontacted_in(self.cheapest_quorum(&view, |_| false));
         }
@@ -183,8 +182,31 @@ impl Selection {
         }
     }
 
-    /// Returns the strategy's quorum. Demoted nodes are left out, and probed when that is due.
-    fn first_quorum(&mut self, view: &View<'_>, now: Instant) -> Vec<usize> {
+    fn view<'a>(&self, states: &'a [NodeState], nodes: &'a [Node], now: Instant) -> View<'a> {
+        let standings = nodes.iter().map(|node| node.health().standing(self.method));
+        let standings: Vec<_> = standings.collect();
+        let fastest = standings
+            .iter()
+            .map(|it| it.latency)
+            .min()
+            .unwrap_or_default();
+        let is_slow = |(node, standing): (&Node, &Standing)| {
+            let delay = self.thrifty.delay(node.id());
+            let overtaken_after = delay.map(|it| it.max(TIMER_RESOLUTION).saturating_add(fastest));
+            let mut limits = overtaken_after.into_iter().chain(self.timeout);
+            standing.samples > 0 && limits.any(|limit| standing.latency > limit)
+        };
+        View {
+            is_slow: nodes.iter().zip(&standings).map(is_slow).collect(),
+            states,
+            nodes,
+            standings,
+            now,
+        }
+    }
+
+    /// Returns the strategy's quorum without the nodes to avoid, and the probes that are due.
+    fn first_quorum(&mut self, view: &View<'_>) -> Vec<usize> {
         let pick = self.thrifty.pick();
         let rank = |index: usize| match pick {
             Pick::Best => self.rank(view, index),
@@ -196,26 +218,35 @@ impl Selection {
             Pick::These(_) => (0..ranks.len()).filter(|&it| ranks[it] == 0).collect(),
             _ => self.pick(view, |index| Some(ranks[index])),
         };
-        let has_demoted = |nodes: &[usize]| nodes.iter().any(|&index| view.is_demoted(index));
-        let quorum = if has_demoted(&preferred) {
+        let quorum = if preferred.iter().any(|&index| view.is_avoided(index)) {
             self.pick(view, |index| Some(view.contact_cost(index, ranks[index])))
         } else {
             preferred.clone()
         };
-        if !quorum.is_empty() && !has_demoted(&quorum) {
-            // Spare nodes can wait while hedges already add load.
-            let probes_spares = self.thrifty.budget().is_full();
-            let universe = self.thrifty.system().universe();
-            let is_due = |&index: &usize| {
-                let node = &view.nodes[index];
-                view.is_demoted(index)
-                    && (probes_spares || preferred.contains(&index))
-                    && universe.position(&node.id()).is_some()
-                    && node.health().take_probe(self.method, now)
-            };
-            self.probes = (0..ranks.len()).filter(is_due).collect();
+        if !quorum.is_empty() && !quorum.iter().any(|&index| view.is_demoted(index)) {
+            self.probes = self.due_probes(view, &preferred, &quorum);
         }
         [&self.probes[..], &quorum].concat()
+    }
+
+    /// Returns the nodes outside `quorum` whose standing may be out of date.
+    fn due_probes(&self, view: &View<'_>, preferred: &[usize], quorum: &[usize]) -> Vec<usize> {
+        // Spare nodes can wait while hedges already add load.
+        let probes_spares = self.thrifty.budget().is_full();
+        let is_measured = |index: usize| view.standings[index].samples >= MIN_SAMPLES;
+        let measures = self.thrifty.ranks_by_latency() && quorum.iter().all(|&it| is_measured(it));
+        let universe = self.thrifty.system().universe();
+        let is_due = |&index: &usize| {
+            let node = &view.nodes[index];
+            let is_wanted = (view.is_avoided(index) && preferred.contains(&index))
+                || (view.is_demoted(index) && probes_spares)
+                || (!is_measured(index) && measures);
+            is_wanted
+                && !quorum.contains(&index)
+                && universe.position(&node.id()).is_some()
+                && node.health().take_probe(self.method, view.now)
+        };
+        (0..view.nodes.len()).filter(is_due).collect()
     }
 
     /// Returns the nodes to contact in place of late nodes.
@@ -271,7 +302,9 @@ impl Selection {
         if all.clone().any(is_hung) && all.clone().any(is_alive) {
             return rest;
         }
-        rest.retain(|&index| !view.is_demoted(index));
+        // Leave out the nodes that have failed since the last reply of any node.
+        let replied_at = view.standings.iter().filter_map(|it| it.replied_at).max();
+        rest.retain(|&index| view.standings[index].demoted_at <= replied_at);
         if !self.thrifty.budget().borrow(rest.len()) {
             rest.clear();
         }
@@ -288,7 +321,7 @@ impl Selection {
             .chain(before_deadline)
             .chain(self.wake_at)
             .min();
-        self.wake_at = at.map(|at| at.max(now + MIN_RECHECK_DELAY));
+        self.wake_at = at.map(|at| at.max(now + TIMER_RESOLUTION));
     }
 
     /// Returns the cheapest quorum that can still form. It avoids the late nodes that `abandons`
@@ -329,10 +362,7 @@ impl Selection {
         if let Some(position) = self.thrifty.position(view.nodes[index].id()) {
             return position as u64;
         }
-        let Standing {
-            samples, latency, ..
-        } = view.standings[index];
-        samples.min(MIN_SAMPLES) as u64 * cost::MAX_RANK + cost::of(latency)
+        cost::of(view.standings[index].latency)
     }
 
     fn is_last_chance(&self, now: Instant) -> bool {
@@ -357,11 +387,16 @@ impl View<'_> {
         self.standings[index].demoted_at.is_some()
     }
 
+    fn is_avoided(&self, index: usize) -> bool {
+        self.is_demoted(index) || self.is_slow[index]
+    }
+
     /// Returns the cost of contacting a node with this `rank`. Demoted nodes take turns instead, so
     /// that a hung one cannot hide one that has recovered.
     fn contact_cost(&self, index: usize, rank: u64) -> u64 {
         match self.standings[index].demoted_at {
             Some(at) => cost::DEMOTED - cost::of(self.now - at),
+            None if self.is_slow[index] => cost::SLOW + cost::of(self.standings[index].latency),
             None => cost::NOT_CONTACTED + rank,
         }
     }

@@ -33,7 +33,7 @@ pub(crate) enum NodeState {
     InFlight,
     /// In flight for longer than the hedging delay.
     Late,
-    /// In flight to a demoted node, in addition to a quorum.
+    /// In flight in addition to a quorum, to find out how the node is doing.
     Probing,
     /// In flight, with at least one streamed reply.
     Streaming,

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
+use tonic::Code;
 
+use crate::client::options::Retry;
 use crate::util::Mutex;
 
 /// Tracker of one node's unfinished requests. Each request holds a token until it ends, however it ends.
@@ -23,12 +25,32 @@ pub(crate) struct Drain {
 
 /// A token that delays the shutdown. A call shares it with its attempts, and the clones count once.
 #[derive(Clone, Debug)]
-pub(crate) struct DrainToken(Arc<Mutex<Option<TaskTrackerToken>>>);
+pub(crate) struct DrainToken {
+    token: Arc<Mutex<Option<TaskTrackerToken>>>,
+    retry: Option<Retry>,
+}
 
 impl DrainToken {
+    /// Sets the policy under which the call may follow a failed attempt with another.
+    pub(crate) fn with_retry(self, retry: Option<Retry>) -> Self {
+        Self { retry, ..self }
+    }
+
+    /// Releases the token after an answer, unless that is an `error` which may be retried. A shutdown then need not wait
+    /// until the call is polled.
+    pub(crate) fn record_answer(&self, error: Option<Code>) {
+        if !self
+            .retry
+            .zip(error)
+            .is_some_and(|(retry, code)| retry.applies_to(code))
+        {
+            self.release();
+        }
+    }
+
     /// Stops delaying the shutdown, although other clones exist.
     pub(crate) fn release(&self) {
-        let token = self.0.lock().take();
+        let token = self.token.lock().take();
         drop(token);
     }
 }
@@ -52,7 +74,10 @@ impl Drain {
 
     /// Returns the token of a call that started before the shutdown.
     pub(crate) fn track_call(&self) -> DrainToken {
-        DrainToken(Arc::new(Mutex::new(Some(self.calls.token()))))
+        DrainToken {
+            token: Arc::new(Mutex::new(Some(self.calls.token()))),
+            retry: None,
+        }
     }
 
     /// Returns the token of a new call that has not contacted the node yet, or `None` during shutdown.

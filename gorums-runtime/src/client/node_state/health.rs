@@ -1,5 +1,6 @@
 //! The health record of a node, which the outcome of every request updates.
 
+use std::error::Error;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
@@ -19,6 +20,8 @@ const LATENCY_SAMPLE_WEIGHT: f64 = 0.2;
 const RANKED_SAMPLES: usize = 4;
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(20);
 const MAX_PROBE_INTERVAL: Duration = Duration::from_secs(2);
+/// The time between probes of a node that is not demoted.
+const MEASUREMENT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The value of a duration in nanoseconds before its first sample.
 const UNMEASURED: u64 = u64::MAX;
@@ -63,6 +66,8 @@ struct MethodHealth {
     path: &'static str,
     demotion: Demotion,
     replied_at: Option<Instant>,
+    /// The time of the latest probe that only measured the latency.
+    measured_at: Option<Instant>,
     /// The most recent latencies, newest first.
     latencies: [Option<Duration>; RANKED_SAMPLES],
 }
@@ -203,6 +208,12 @@ impl Health {
     pub(super) fn record_failure(&self, attempt: Attempt, status: &Status) {
         match status.code() {
             Code::DeadlineExceeded => self.record_silence(attempt),
+            // Only a local status has a source. A handler speaks for its own method alone.
+            Code::Unavailable if status.source().is_none() => self.update(|details| {
+                if let Some(method) = details.find(attempt.method) {
+                    method.demotion.begin(Instant::now());
+                }
+            }),
             Code::Unavailable => self.demote(Some(attempt.method)),
             // The caller gave up, or its request was too large.
             Code::Cancelled | Code::OutOfRange => {}
@@ -230,7 +241,7 @@ impl Health {
     }
 
     /// Demotes the node until its next reply, and for `method` until its next reply to that method.
-    pub(super) fn demote(&self, method: Option<&MethodDescriptor>) {
+    pub(crate) fn demote(&self, method: Option<&MethodDescriptor>) {
         let now = Instant::now();
         self.update(|details| {
             details.demotion.begin(now);
@@ -263,9 +274,17 @@ impl Health {
         })
     }
 
-    /// Returns whether the demoted node is due for a probe of `method`, and if so delays the next one.
+    /// Returns whether the node is due for a probe of `method`, and if so delays the next one.
     pub(crate) fn take_probe(&self, method: &MethodDescriptor, now: Instant) -> bool {
         self.update(|details| {
+            if !details.demotion.is_active() && !details.track(method).demotion.is_active() {
+                let measured_at = &mut details.track(method).measured_at;
+                let is_due = measured_at.is_none_or(|at| at + MEASUREMENT_INTERVAL <= now);
+                if is_due {
+                    *measured_at = Some(now);
+                }
+                return is_due;
+            }
             let is_due = details.demotion.is_due(now) && details.track(method).demotion.is_due(now);
             if is_due {
                 details.demotion.record_probe(now);
@@ -342,6 +361,7 @@ impl Details {
                 path,
                 demotion: Demotion::default(),
                 replied_at: None,
+                measured_at: None,
                 latencies: [None; RANKED_SAMPLES],
             });
             self.methods.len() - 1

@@ -17,6 +17,7 @@ pub use error::{NodeError, NodeErrors};
 pub use health::LastError;
 pub(crate) use health::{Attempt, Health, Scrutiny, Standing};
 
+use std::error::Error;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -116,7 +117,7 @@ impl NodeInfo {
 
     /// Records and reports any other failure, of a message sent at `sent`. Returns the status for its caller.
     pub(crate) fn fail(&self, sent: Instant, status: Status) -> Status {
-        if status.code() == Code::Unavailable {
+        if status.code() == Code::Unavailable && status.source().is_some() {
             self.health.demote(None);
         }
         self.report(sent, self.explain(status))

@@ -35,7 +35,7 @@ use crate::wire::{
 };
 
 /// The time after which a stream without response headers counts as connected.
-const ASSUME_ACCEPTED_AFTER: Duration = Duration::from_millis(250);
+pub(super) const ASSUME_ACCEPTED_AFTER: Duration = Duration::from_millis(250);
 
 /// The minimum time between two streams that follow a GOAWAY. The old stream carries the calls meanwhile.
 const MIN_DRAIN_INTERVAL: Duration = Duration::from_millis(50);
@@ -437,6 +437,12 @@ impl Driver {
         if self.state.lock().is_idle() {
             let mut emptied = self.emptied.lock();
             *emptied = emptied.max(Some(stream));
+        }
+        if is_current {
+            self.opener.channels.suspect_bulk();
+            if !requests.is_empty() || !notifiers.is_empty() || one_way > 0 {
+                self.info.health.demote(None);
+            }
         }
         for notifier in notifiers {
             notifier.complete(Err(end.status.clone()));

@@ -13,10 +13,11 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
-use super::driver::{Driver, Fallback};
+use super::driver::{ASSUME_ACCEPTED_AFTER, Driver, Fallback};
 use super::open::{LaneSupport, OpenedStream};
 use super::reconnect::{BackoffAction, StreamEnd};
 use super::shared_state::SharedState;
+use crate::rpc::status::could_not_connect;
 use crate::util::Mutex;
 use crate::wire::{QueueBody, StreamNumber};
 
@@ -70,7 +71,16 @@ impl Fallback {
         let (release, held) = oneshot::channel();
         let opening = async {
             let opened = lane.opener.open(body, None, stream, follows, Some(held));
-            let opened = opened.await?;
+            let opened = match opened.await {
+                Err(end)
+                    if could_not_connect(&end.status) && self.default.failures.check().is_ok() =>
+                {
+                    // The node may allow only one connection, so see how the default stream fares.
+                    let _ = timeout(ASSUME_ACCEPTED_AFTER, default_outcome.changed()).await;
+                    return Err(end);
+                }
+                opened => opened?,
+            };
             // The lane's handlers find their caller through the default stream.
             let _ = timeout(MAX_DEFAULT_STREAM_WAIT, default_outcome.changed()).await;
             Ok::<_, StreamEnd>(opened)
@@ -95,7 +105,10 @@ impl Fallback {
     fn rules_out_lanes(&self, status: &Status) -> bool {
         match status.code() {
             Code::Unimplemented => true,
-            Code::Unavailable => false,
+            Code::Unavailable => {
+                let is_default_open = self.default.state.lock().queue().opened().is_some();
+                could_not_connect(status) && is_default_open && self.support() != LaneSupport::Yes
+            }
             // A proxy in front of an old server may allow only the default stream's path.
             _ => self.support() != LaneSupport::Yes,
         }

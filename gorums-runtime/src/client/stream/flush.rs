@@ -27,20 +27,18 @@ const MAX_FAREWELL_WAIT: Duration = Duration::from_secs(1);
 impl Driver {
     /// Waits until the node has confirmed all one-way messages, or cannot do so.
     pub(super) async fn flush(self: &Arc<Self>) {
-        let (has_sent, is_confirmed) = {
-            let state = self.state.lock();
-            (state.has_sent_one_way(), state.unconfirmed() == 0)
-        };
-        if self.info.messages.is_legacy && (has_sent || !is_confirmed) {
+        let has_sent = || self.state.lock().has_sent_one_way();
+        let is_confirmed = || self.state.lock().unconfirmed() == 0;
+        if self.info.messages.is_legacy && (has_sent() || !is_confirmed()) {
             // A Go server drops its unsent replies at a half-close.
             self.info.drain.detached.wait().await;
             self.info.drain.wait_for_calls().await;
         }
-        if has_sent && is_confirmed {
+        if has_sent() && is_confirmed() {
             let _ = timeout(MAX_FAREWELL_WAIT, self.barrier()).await;
         }
         // A barrier confirms nothing if GOAWAY moves it to the next stream.
-        while self.state.lock().unconfirmed() > 0 && self.barrier().await.is_ok() {}
+        while !is_confirmed() && self.barrier().await.is_ok() {}
         loop {
             let drained = self.drained.notified();
             if self.state.lock().unconfirmed_on_draining() == 0 {

@@ -160,7 +160,7 @@ impl Opener {
             request = legacy::encode_request(request);
         }
         let mut response = self
-            .with_idle_timeout(send(channel, request))
+            .with_idle_timeout(send(channel, request), follows)
             .await
             .and_then(|response| response)
             .map_err(|status| self.refused(status))?;
@@ -256,13 +256,22 @@ impl Opener {
     /// Waits for the response headers, for at most the previously negotiated idle timeout. Without
     /// one, only a silent connection ends the wait, because Go servers send headers only with their
     /// first reply.
-    async fn with_idle_timeout<T>(&self, opened: impl Future<Output = T>) -> Result<T, Status> {
+    async fn with_idle_timeout<T>(
+        &self,
+        opened: impl Future<Output = T>,
+        follows: bool,
+    ) -> Result<T, Status> {
         let timeout = *self.idle_timeout.lock();
         let Some(timeout) = timeout else {
             return Ok(opened.await);
         };
+        let draining = follows.then(|| self.channels.connection());
         tokio::time::timeout(timeout, opened).await.map_err(|_| {
-            self.channels.connection().abort();
+            // If the dial has stalled, the latest connection is still that of the draining stream.
+            let latest = self.channels.connection();
+            if !draining.is_some_and(|draining| draining.is(&latest)) {
+                latest.abort();
+            }
             Status::unavailable(format!("the node did not open a stream within {timeout:?}"))
         })
     }

@@ -157,16 +157,18 @@ impl Request {
         let Some((channel, index)) = &self.channel else {
             return;
         };
-        woken.extend(match failure(channel, message) {
+        let failure = failure(channel, message);
+        let error = failure.as_ref().map(Status::code);
+        woken.extend(match failure {
             Some(failure) => channel.push(*index, Event::Failed(failure, arrival.server)),
             None => {
                 let latency = arrival.measured(self.attempt.sent_at);
-                let reader = channel.push_reply(*index, message.payload(), latency, arrival.server);
-                // No retry follows a reply, so a shutdown need not wait until the call is polled.
-                self.drain.iter().for_each(DrainToken::release);
-                reader
+                channel.push_reply(*index, message.payload(), latency, arrival.server)
             }
         });
+        if let Some(drain) = &self.drain {
+            drain.record_answer(error);
+        }
     }
 
     /// Fails the request and returns the caller's waker. A straggler has no caller, so it is

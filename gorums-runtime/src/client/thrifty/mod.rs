@@ -25,7 +25,8 @@ const DEFAULT_MAX_TOKENS: u32 = 10;
 ///
 /// A node is *demoted* when it cannot be reached, a call times out on it, its replacement overtakes
 /// it, or its reply is rejected. All calls of a manager contribute to this. Thrifty calls then avoid
-/// the node until its next reply. At intervals that grow to two seconds, a call sends it a *probe*
+/// the node until its next reply, and also while its replies take longer than their timeout, or than
+/// a hedge would. At intervals that grow to two seconds, a call sends it a *probe*
 /// in addition to a full quorum, and does not wait for it.
 ///
 /// Otherwise, a thrifty call behaves like any other. A node that was not contacted counts as neither
@@ -82,9 +83,9 @@ impl Thrifty {
     /// A node is ranked by the fastest of its last four replies to the same method, so neither an
     /// outlier nor a slow call of another method displaces it.
     ///
-    /// Nodes with fewer than two such replies come first, so that they get measured. Those without
-    /// any are ordered by [`Node::latency`](crate::Node::latency). One call in 64 picks a random
-    /// quorum, so that previously slow nodes are measured again.
+    /// Before its first such reply, a node is ranked by [`Node::latency`](crate::Node::latency), and an
+    /// unmeasured node is treated as fast. Nodes with fewer than two replies get probes. One call in
+    /// 64 picks a random quorum, so that previously slow nodes are measured again.
     pub fn fastest(system: &Quorums<NodeId>) -> Self {
         Self::with(system, Strategy::Fastest)
     }
@@ -223,6 +224,11 @@ impl Thrifty {
 
     pub(crate) fn budget(&self) -> &TokenBucket {
         &self.0.budget
+    }
+
+    /// Returns whether the strategy ranks nodes by their latency.
+    pub(crate) fn ranks_by_latency(&self) -> bool {
+        matches!(self.0.strategy, Strategy::Fastest)
     }
 
     /// Returns the position of `node` in the user's order, if the strategy has one.

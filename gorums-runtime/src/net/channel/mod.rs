@@ -187,6 +187,11 @@ impl Channels {
         self.target().endpoint.attempts.retry_now();
     }
 
+    /// Probes the node's bulk connections from now on, because another of its connections has failed.
+    pub(crate) fn suspect_bulk(&self) {
+        self.target().endpoint.attempts.suspect_bulk();
+    }
+
     /// Shortens the back-off, because a quorum depends on the node.
     pub(crate) fn expedite(&self) {
         self.target().endpoint.attempts.expedite();
@@ -246,6 +251,10 @@ pub(crate) struct ConnectionHandle {
 }
 
 impl ConnectionHandle {
+    pub(crate) fn is(&self, other: &Self) -> bool {
+        self.abort.ptr_eq(&other.abort)
+    }
+
     /// Aborts the connection, because the node does not respond on it. The next request reconnects.
     pub(crate) fn abort(&self) {
         if let Some(abort) = self.abort.upgrade() {
@@ -388,7 +397,7 @@ impl Endpoint {
                         *main.abort.lock() = Arc::downgrade(connection.abort_signal());
                         connection.notify_goaway(main.on_goaway.clone())
                     }
-                    None => connection.for_bulk(),
+                    None => connection.for_bulk(attempts.new_suspicion()),
                 }))
             }
             .boxed()

@@ -101,11 +101,11 @@ impl PrefacedIo {
         self.connection.detect_silence(interval, has_failed);
     }
 
-    /// Dedicates the connection to bulk transfers.
-    pub(crate) fn for_bulk(mut self) -> Self {
+    /// Dedicates the connection to bulk transfers. It is probed only once `suspicion` is set, because on a slow link a
+    /// probe would queue behind the transfer.
+    pub(crate) fn for_bulk(mut self, suspicion: Arc<Flag>) -> Self {
         self.bulk = Some(self.connection.budget().start_bulk());
-        // On a slow link, a probe would queue behind the transfer.
-        self.connection.tolerate_silence();
+        self.connection.tolerate_silence_until(suspicion);
         self
     }
 

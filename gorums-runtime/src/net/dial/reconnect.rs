@@ -45,6 +45,8 @@ struct State {
     needed_at: Option<Instant>,
     /// The address and abort signal of each open connection.
     connections: Vec<(SocketAddr, Weak<Flag>)>,
+    /// The signals that start the probing of the bulk connections.
+    suspicions: Vec<Weak<Flag>>,
     /// The identity that the node proved on the latest connection.
     proved: ProvedIdentity,
     /// When the latest connection was established.
@@ -155,6 +157,23 @@ impl Reconnector {
             self.0.dial.demote_last_address();
         }
         signal.set();
+    }
+
+    /// Returns the signal for a new bulk connection, which [`suspect_bulk`](Self::suspect_bulk) sets.
+    pub(crate) fn new_suspicion(&self) -> Arc<Flag> {
+        let (suspicion, mut state) = (Arc::default(), self.0.state.lock());
+        state.suspicions.retain(|it| it.strong_count() > 0);
+        state.suspicions.push(Arc::downgrade(&suspicion));
+        suspicion
+    }
+
+    /// Makes the open bulk connections check that the node still responds on them.
+    pub(crate) fn suspect_bulk(&self) {
+        let suspicions = std::mem::take(&mut self.0.state.lock().suspicions);
+        suspicions
+            .iter()
+            .filter_map(Weak::upgrade)
+            .for_each(|it| it.set());
     }
 
     /// Resolves the node's name, and aborts the connections to addresses that it no longer has. Returns `true` if that

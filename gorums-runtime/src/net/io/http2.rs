@@ -66,9 +66,11 @@ impl Http2Io {
         self.probe = Some(Probe::new(interval, has_failed));
     }
 
-    /// Stops detecting silence. No probe may be outstanding.
-    pub(crate) fn tolerate_silence(&mut self) {
-        self.probe = None;
+    /// Tolerates silence until `trigger` is set.
+    pub(crate) fn tolerate_silence_until(&mut self, trigger: Arc<Flag>) {
+        if let Some(probe) = &mut self.probe {
+            probe.trigger = Some(trigger);
+        }
     }
 
     pub(crate) fn budget(&self) -> &IoBudget {

@@ -77,6 +77,8 @@ pub(super) struct Probe {
     /// The server's own empty SETTINGS frames that were hidden from h2, and are not yet acknowledged.
     owed_acks: usize,
     has_failed: Arc<Flag>,
+    /// If present, the check is suspended until this is set.
+    pub(super) trigger: Option<Arc<Flag>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +97,7 @@ impl Probe {
             state: State::Idle,
             owed_acks: 0,
             has_failed,
+            trigger: None,
         }
     }
 
@@ -106,7 +109,8 @@ impl Probe {
     /// Fails if the server has been silent for too long. Wakes the task when a frame becomes due.
     #[inline]
     pub(super) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        if self.timer.poll(self.last_progress, cx).is_pending() {
+        let is_suspended = (self.trigger.as_ref()).is_some_and(|it| it.poll_set(cx).is_pending());
+        if is_suspended || self.timer.poll(self.last_progress, cx).is_pending() {
             return Ok(());
         }
         self.has_failed.set();

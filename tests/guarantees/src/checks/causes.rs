@@ -30,19 +30,24 @@ impl Checker<'_> {
         let is_limited = |applies| {
             Exception::Limits.waives(Ends, applies && self.scenario.has(Feature::SmallLimits))
         };
+        let never_ends =
+            self.scenario.has(Feature::LegacyProtocol) && call.plan.kind.streams_replies();
+        let outlasts_connection =
+            never_ends && self.scenario.has(Feature::ConnectionAgeing) && run.is_some();
         let is_planned = match error.code() {
             PLANNED_FAILURE => return has_ended(RunEnd::Failed),
             Code::Internal => return has_ended(RunEnd::Panicked),
             Code::OutOfRange => return is_limited(self.exceeds_size_limit(call)),
             Code::ResourceExhausted => is_limited(true) || self.is_shed(id, call),
-            Code::Unavailable => self.may_miss_handover(call, run.is_some()),
+            Code::Unavailable => {
+                self.may_miss_handover(call, run.is_some())
+                    || Exception::Legacy.waives(Ends, outlasts_connection)
+            }
             Code::DeadlineExceeded => self.has_expired(call, call.ended()) || self.may_lag(call),
             Code::Cancelled => self.has_expired(call, call.ended()) || self.is_abandoned(call),
             _ => false,
         };
         // A server that shuts down may refuse a request, but has to answer one that it has started in time.
-        let never_ends =
-            self.scenario.has(Feature::LegacyProtocol) && call.plan.kind.streams_replies();
         let is_owed_reply = !Exception::ReverseCall.waives(Graceful, call.is_reverse)
             && !Exception::Legacy.waives(Ends, never_ends)
             // The error may be that of a later attempt.

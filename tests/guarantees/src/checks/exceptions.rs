@@ -26,6 +26,7 @@ exceptions! {
     MessageStream: "A multicast with a request stream, over plain gRPC",
     Legacy: "Gorums for Go, and `legacy_protocol()`",
     Retry: "A `Retry` policy on an idempotent method",
+    RetryBudget: "`retry_budget`",
     Thrifty: "A thrifty call",
     ConcurrentMethod: "A method with the option `gorums.concurrent`",
     NodeAddedAgain: "A node is removed and added again",

@@ -253,7 +253,7 @@ impl Checker<'_> {
         if !call.plan.may_retry()
             || call.plan.is_thrifty
             || self.has_expired(call, Duration::MAX)
-            || Exception::Limits
+            || Exception::RetryBudget
                 .waives(Guarantee::Graceful, self.scenario.has(Feature::RetryBudget))
         {
             return;
