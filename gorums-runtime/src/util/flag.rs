@@ -1,4 +1,4 @@
-//! A one-time signal for a single waiter.
+//! A signal for a single waiter.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
@@ -16,6 +16,10 @@ impl Flag {
     pub(crate) fn set(&self) {
         self.is_set.store(true, Ordering::Release);
         self.waiter.wake();
+    }
+
+    pub(crate) fn clear(&self) {
+        self.is_set.store(false, Ordering::Release);
     }
 
     pub(crate) fn is_set(&self) -> bool {

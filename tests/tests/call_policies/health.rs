@@ -6,7 +6,8 @@ use futures::future::join_all;
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 use gorums_runtime::quorum::Quorums;
-use gorums_runtime::{CallOptions, Thrifty};
+use gorums_runtime::{CallOptions, Thrifty, Transport};
+use tests::generated::disk::Job;
 use tests::on_both;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
@@ -248,4 +249,40 @@ async fn slow_node_is_avoided_although_all_exceed_the_hedging_delay() {
         }
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn timeout_on_all_nodes_keeps_their_order() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [300, 2, 4]);
+        let disk = cluster.client().await;
+        let thrifty = Thrifty::fastest(&Quorums::majority(IDS));
+        read(&disk, &thrifty, 1).await;
+        let endless = Job {
+            wait_ms: 100_000,
+            ..EMPTY
+        };
+        for is_poll in [true, false] {
+            sleep(SECOND).await;
+            let timed_out = if is_poll {
+                disk.poll(endless).all().await
+            } else {
+                disk.read(endless).all().await
+            };
+            timed_out.expect_err("no node replies");
+            assert!(read(&disk, &thrifty, 1).await[0] < 10 * MS, "{is_poll}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn nodes_that_no_hedge_would_overtake_share_the_load() {
+    let cluster = Cluster::start(Transport::NodeStream, [2, 30, 31, 32, 33]);
+    let disk = cluster.client().await;
+    let thrifty =
+        Thrifty::uniform(&Quorums::majority(ids::<5>())).hedge_at_percentile(0.95, 20 * MS);
+    read(&disk, &thrifty, 500).await;
+    let counts = cluster.take_request_counts();
+    assert!(counts.iter().all(|count| *count > 250), "{counts:?}");
 }

@@ -1,7 +1,8 @@
 //! The responses that remain after a quorum call is decided.
 
-use futures::StreamExt;
-use gorums_runtime::{Context, Retry, System, testing};
+use futures::{FutureExt, StreamExt};
+use gorums_runtime::quorum::Quorums;
+use gorums_runtime::{Context, Retry, System, Thrifty, Transport, testing};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::{DiskConfiguration, DiskReplica, DiskReplicaServer};
 use tests::on_both;
@@ -88,6 +89,35 @@ async fn max_lag_ends_the_retries_of_the_rest() {
         assert_eq!(start.elapsed(), TIMEOUT);
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rest_does_not_wait_for_a_probe() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]);
+        let disk = cluster.client().await;
+        cluster.replica(2).delay = FOREVER;
+        disk.poll(EMPTY).majority().await.expect("a majority");
+        sleep(SECOND).await;
+        let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS);
+        let call = disk.read(EMPTY).with_thrifty(&thrifty).majority();
+        let (_, rest) = call.with_rest().await.expect("a majority");
+        assert_eq!(rest.count().now_or_never(), Some(0));
+        sleep(SECOND).await;
+        assert_eq!(cluster.take_request_counts(), [2; 3]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn reply_that_arrived_with_the_decision_is_ready_at_once() {
+    let cluster = Cluster::start(Transport::NodeStream, [2; 3]);
+    let disk = cluster.client().await;
+    let mut call = Box::pin(disk.read(EMPTY).majority().with_rest());
+    assert!(futures::poll!(&mut call).is_pending());
+    sleep(10 * MS).await;
+    let (_, mut rest) = call.await.expect("a majority");
+    assert!(matches!(rest.next().now_or_never(), Some(Some((_, Ok(_))))));
 }
 
 /// A replica whose writes with a wait first write to all members, and fail like the first straggler.

@@ -2,6 +2,7 @@
 
 use std::future::ready;
 use std::io;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use futures::channel::mpsc;
@@ -11,7 +12,7 @@ use gorums_runtime::testing::Link;
 use gorums_runtime::{CallOptions, Manager, ManagerBuilder};
 use tests::golden::streaming::Chunk;
 use tests::golden::streaming::transfer_client::TransferClient;
-use tests::golden::streaming::transfer_gorums::TransferReplicaServer;
+use tests::golden::streaming::transfer_gorums::{TransferNode, TransferReplicaServer};
 use tests::numbered::numbered_client::NumberedClient;
 use tests::numbered::numbered_gorums::NumberedNode;
 use tests::numbered_replica::request;
@@ -128,10 +129,13 @@ async fn slow_upload_to_a_tonic_server_is_not_mistaken_for_silence() {
     tokio::spawn(server.serve_with_incoming(incoming));
     // The link buffers the whole upload, and needs 25 s to deliver it.
     let link = Link::new().with_rate(128_000).with_buffer(512 * 1024);
+    let main = Link::new();
+    let first = Mutex::new(Some(main.clone()));
     let builder = Manager::builder()
         .address("127.0.0.1:1")
         .connector(move |_| {
-            let (client, mut far) = link.connect();
+            let first = first.lock().expect("no panic").take();
+            let (client, mut far) = first.as_ref().unwrap_or(&link).connect();
             let (mut near, server) = tokio::io::duplex(64 * 1024);
             tokio::spawn(async move { tokio::io::copy_bidirectional(&mut far, &mut near).await });
             assert!(accept.unbounded_send(io::Result::Ok(server)).is_ok());
@@ -139,6 +143,15 @@ async fn slow_upload_to_a_tonic_server_is_not_mistaken_for_silence() {
         });
     let manager = builder.connect().await.expect("it is up");
     let mut client = TransferClient::new(manager.nodes().next().expect("a node").channel());
+    // The bulk connection outlives a failure of the node stream's connection.
+    client
+        .upload(stream::empty())
+        .await
+        .expect("an empty upload");
+    let node = TransferNode::new(manager.nodes().next().expect("a node"));
+    node.send(Chunk::default()).await.expect("a reply");
+    main.reset();
+    sleep(3600 * SECOND).await;
     let content = vec![b'a'; 10_000];
     let upload = client.upload(stream::iter(vec![Chunk { content }; 40]));
     assert_eq!(upload.await.expect("slow").into_inner().length, 400_000);

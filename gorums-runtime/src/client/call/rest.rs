@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 
 use futures::{FutureExt, Stream};
 use prost::Message;
@@ -22,8 +22,8 @@ use crate::util::{debug_fields, delayable};
 /// [`QuorumCall::with_rest`](crate::QuorumCall::with_rest).
 ///
 /// It yields the errors that occurred before the decision, and then the reply or error of each
-/// straggler as it arrives. Nodes that were skipped, or that a thrifty call did not contact, do not
-/// appear.
+/// straggler as it arrives. Nodes that were skipped, or that a thrifty call did not contact or only
+/// probed, do not appear.
 ///
 /// The stragglers keep the call's deadline, retries and interceptors, but are no longer cancelled
 /// with a parent call. They run in the background, whether or not the stream is polled, except
@@ -39,7 +39,8 @@ use crate::util::{debug_fields, delayable};
 /// [`cancel_rest`](crate::QuorumCall::cancel_rest). Either takes effect when the background task next
 /// runs.
 pub struct Rest<R: Message + Default + 'static> {
-    errors: VecDeque<NodeError>,
+    /// The responses that had arrived by the decision.
+    ready: VecDeque<Response<R>>,
     responses: mpsc::Receiver<Response<R>>,
     waiter: Waiter,
 }
@@ -59,31 +60,39 @@ impl<R: Message + Default + 'static> Rest<R> {
             .and_then(|node| node.straggler_policy().max_lag);
         let runtime = stragglers.fan_out.tasks().runtime().clone();
         let decided_at = Instant::now();
-        let task = RestTask {
+        let mut task = RestTask {
             stragglers,
             sender,
             decided_at,
             lag: Deadline::since(decided_at, max_lag).timer(),
             cancel_rest,
         };
+        let mut ready: VecDeque<_> = errors.into_iter().map(failure).collect();
+        let mut cx = Context::from_waker(Waker::noop());
+        while let Poll::Ready(Some(responses)) = task.poll_responses(&mut cx) {
+            ready.extend(responses);
+        }
         let waiter = Waiter::new();
         if task.stragglers.fan_out.pending() > 0 {
             runtime.spawn(delayable(waiter.clone().run(Box::new(task).run())));
         }
         Self {
-            errors: errors.into(),
+            ready,
             responses,
             waiter,
         }
     }
 }
 
+// No field is structurally pinned.
+impl<R: Message + Default + 'static> Unpin for Rest<R> {}
+
 impl<R: Message + Default + 'static> Stream for Rest<R> {
     type Item = Response<R>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        match self.errors.pop_front() {
-            Some(error) => Poll::Ready(Some((error.node_id(), Err(error)))),
+        match self.ready.pop_front() {
+            Some(response) => Poll::Ready(Some(response)),
             None => {
                 self.waiter.register();
                 self.responses.poll_recv(cx)
@@ -100,9 +109,12 @@ impl<R: Message + Default + 'static> Drop for Rest<R> {
 }
 
 debug_fields!([R: Message + Default + 'static] Rest<R>, |it| {
-    errors: it.errors,
-    unread: it.responses.len(),
+    unread: it.ready.len() + it.responses.len(),
 });
+
+fn failure<R>(error: NodeError) -> Response<R> {
+    (error.node_id(), Err(error))
+}
 
 /// The task that drives the stragglers of a [`Rest`].
 struct RestTask<R: Message + Default + 'static> {
@@ -144,8 +156,7 @@ impl<R: Message + Default + 'static> RestTask<R> {
                 fan_out.cancel_if(NodeState::is_unanswered, Some(&status))
             }
         };
-        let errors = errors.into_iter().map(|it| (it.node_id(), Err(it)));
-        Poll::Ready(Some(errors.collect()))
+        Poll::Ready(Some(errors.into_iter().map(failure).collect()))
     }
 }
 
@@ -156,7 +167,7 @@ impl<R: Message + Default + 'static> Drop for RestTask<R> {
             // Nodes are still pending only if the manager's runtime has shut down.
             let status = Status::unavailable("the manager is closed");
             for error in fan_out.cancel_all(Some(&status)) {
-                let _ = self.sender.try_send((error.node_id(), Err(error)));
+                let _ = self.sender.try_send(failure(error));
             }
         } else if self.cancel_rest {
             fan_out.cancel_rest();

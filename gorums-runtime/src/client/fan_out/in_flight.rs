@@ -28,7 +28,7 @@ use crate::rpc::status::never_sent;
 use crate::rpc::{AnyMessage, Envelope, NodeId, ServerId, Transport};
 use crate::wire::{CallNumber, Payload};
 
-/// The time for which a probe outlives a call with `cancel_rest`.
+/// The time for which a probe outlives its call.
 const MAX_PROBE_WAIT: Duration = Duration::from_secs(2);
 
 /// The requests of one call, on either transport.
@@ -288,6 +288,7 @@ impl InFlight {
                 if self.state.nodes()[index].is_in_flight() {
                     return Poll::Ready((index, event));
                 }
+                self.record_unread_event(index, event);
             }
             match &mut self.source {
                 Source::NodeStreams(channel) => ready!(channel.poll_take(&mut self.events, cx)),
@@ -526,46 +527,47 @@ impl InFlight {
         }
     }
 
-    /// Records the decision of a call whose stragglers will still be polled.
+    /// Records the decision of the call, and detaches its probes.
+    #[inline]
     pub(super) fn decide(&mut self) {
-        self.state.decide();
+        if self.attempts.is_none() {
+            return;
+        }
+        for (index, state) in self.state.decide() {
+            if state.is_in_flight() {
+                self.detach_probe(index);
+            }
+        }
         for index in 0..self.state.nodes().len() {
             if !self.state.nodes()[index].is_pending() {
                 self.release(index);
             }
         }
-        self.stop_awaiting_probes();
     }
 
-    /// Lets a shutdown proceed without the probes, which a decided call does not need.
-    #[inline]
-    fn stop_awaiting_probes(&self) {
+    /// Lets a probe continue for a while, even with `cancel_rest`: a slower node would otherwise stay
+    /// demoted for good. A shutdown does not wait for it.
+    #[cold]
+    fn detach_probe(&mut self, index: usize) {
+        let (node, attempt) = (&self.target.nodes()[index], self.attempt(index));
+        let deadline = self.envelope.deadline.within(MAX_PROBE_WAIT);
         if let Some(attempts) = &self.attempts {
-            let states = self.state.nodes().iter().enumerate();
-            let probes = states.filter(|(_, state)| **state == NodeState::Probing);
-            probes.for_each(|(index, _)| attempts.stop_awaiting(index));
+            attempts.stop_awaiting(index);
+        }
+        if let Source::Grpc(rpcs) = &mut self.source {
+            let rpc = rpcs.iter_mut().find(|rpc| rpc.index == index);
+            if let Some(replies) = rpc.and_then(|rpc| rpc.replies.take()) {
+                grpc::detach(replies, node, attempt, deadline, None);
+            }
+        } else {
+            node.stream().detach(self.number(index), deadline, None);
         }
     }
 
-    /// Cancels the requests of a decided call. Unary probes get a little more time, because a slower
-    /// node would otherwise stay demoted for good.
-    pub(super) fn cancel_rest(&mut self) {
-        let keeps_probes = self.attempts.is_some() && !self.envelope.method.streams_replies();
-        if keeps_probes {
-            self.envelope.deadline = self.envelope.deadline.within(MAX_PROBE_WAIT);
-        }
-        self.detach_if(|state| keeps_probes && state == NodeState::Probing, None);
-    }
-
-    /// Ends the call. The requests whose state is `selected` continue as stragglers, and the others
-    /// are cancelled. `decided_at` defaults to the current time.
+    /// Ends the call. Its requests continue as stragglers if it `keeps_stragglers`, and are cancelled
+    /// otherwise. `decided_at` defaults to the current time.
     #[inline]
-    pub(super) fn detach_if(
-        &mut self,
-        selected: impl Fn(NodeState) -> bool,
-        decided_at: Option<Instant>,
-    ) {
-        self.stop_awaiting_probes();
+    pub(super) fn finish(&mut self, keeps_stragglers: bool, decided_at: Option<Instant>) {
         let deadline = self.envelope.deadline;
         // A reply stream that has begun was not lagging so far.
         let lagging_since = |state: NodeState| decided_at.filter(|_| state.is_unanswered());
@@ -574,7 +576,7 @@ impl InFlight {
                 for (index, &state) in self.state.nodes().iter().enumerate() {
                     if state.is_in_flight() {
                         let (stream, number) = (self.node(index).stream(), self.number(index));
-                        if selected(state) {
+                        if keeps_stragglers {
                             stream.detach(number, deadline, lagging_since(state));
                         } else {
                             stream.cancel(number);
@@ -587,7 +589,7 @@ impl InFlight {
             Source::Grpc(rpcs) => {
                 for Rpc { index, replies } in *rpcs {
                     let state = self.state.nodes()[index];
-                    if let Some(replies) = replies.filter(|_| selected(state)) {
+                    if let Some(replies) = replies.filter(|_| keeps_stragglers) {
                         let (node, attempt) = (self.node(index), self.attempt(index));
                         grpc::detach(replies, node, attempt, deadline, lagging_since(state));
                     }
@@ -603,20 +605,27 @@ impl InFlight {
     fn record_unread(&mut self, channel: &ReplyChannel) {
         loop {
             while let Some((index, event)) = self.events.next() {
-                let (attempt, info) = (self.attempt(index), self.node(index).info());
-                match event {
-                    _ if !self.state.nodes()[index].is_in_flight() => {}
-                    Event::Reply { latency, .. } => {
-                        info.record_reply(attempt, latency, Scrutiny::Unchecked);
-                    }
-                    Event::Failed(status, _) => drop(info.fail_attempt(attempt, status)),
-                    Event::End => {}
-                }
+                self.record_unread_event(index, event);
             }
             channel.take(&mut self.events);
             if self.events.is_empty() {
                 return;
             }
+        }
+    }
+
+    /// Records an event that the call does not use. That of a cancelled request is ignored.
+    #[inline]
+    fn record_unread_event(&self, index: usize, event: Event) {
+        let (attempt, info) = (self.attempt(index), self.node(index).info());
+        let state = self.state.nodes()[index];
+        match event {
+            _ if !state.is_in_flight() && state != NodeState::Detached => {}
+            Event::Reply { latency, .. } => {
+                info.record_reply(attempt, latency, Scrutiny::Unchecked)
+            }
+            Event::Failed(status, _) => drop(info.fail_attempt(attempt, status)),
+            Event::End => {}
         }
     }
 
@@ -632,6 +641,7 @@ impl InFlight {
         Attempt {
             method: self.envelope.method,
             sent_at: self.state.sent_at(index),
+            is_outrun: self.state.has_reply(),
         }
     }
 }
@@ -640,7 +650,7 @@ impl Drop for InFlight {
     #[inline]
     fn drop(&mut self) {
         if !matches!(self.source, Source::None) {
-            self.detach_if(|_| false, None);
+            self.finish(false, None);
         }
     }
 }

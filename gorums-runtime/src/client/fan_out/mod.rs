@@ -236,11 +236,13 @@ impl<R> FanOut<R> {
     /// the current time.
     #[inline]
     pub(crate) fn detach(&mut self, decided_at: Option<Instant>) {
-        self.requests.detach_if(|_| true, decided_at);
+        self.requests.decide();
+        self.requests.finish(true, decided_at);
     }
 
     /// Cancels the pending requests of a decided call.
     pub(crate) fn cancel_rest(&mut self) {
-        self.requests.cancel_rest();
+        self.requests.decide();
+        self.requests.finish(false, None);
     }
 }

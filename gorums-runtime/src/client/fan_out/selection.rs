@@ -1,5 +1,6 @@
 //! Selects the nodes that a thrifty call contacts.
 
+use std::cell::LazyCell;
 use std::time::Duration;
 
 use gorums_quorum::{NodeSet, QuorumSystem};
@@ -26,7 +27,7 @@ mod cost {
     pub(super) const NOT_CONTACTED: u64 = 2;
     /// The node's latency is added to this cost.
     pub(super) const SLOW: u64 = 1 << 61;
-    /// The age of the node's latest failure is subtracted from this cost.
+    /// The node's turn and rank are added to this cost.
     pub(super) const DEMOTED: u64 = 1 << 62;
     pub(super) const ABANDONED: u64 = u64::MAX;
     /// About 18 minutes, as a latency in nanoseconds.
@@ -124,7 +125,11 @@ impl Selection {
     /// Records that a later request was answered before the one sent to `node` at `sent_at`.
     pub(super) fn record_overtaken(&self, node: &Node, sent_at: Instant) {
         let method = self.method;
-        node.health().record_silence(Attempt { method, sent_at });
+        node.health().record_silence(Attempt {
+            method,
+            sent_at,
+            is_outrun: true,
+        });
     }
 
     pub(super) fn is_probe(&self, index: usize) -> bool {
@@ -184,25 +189,35 @@ impl Selection {
 
     fn view<'a>(&self, states: &'a [NodeState], nodes: &'a [Node], now: Instant) -> View<'a> {
         let standings = nodes.iter().map(|node| node.health().standing(self.method));
-        let standings: Vec<_> = standings.collect();
-        let fastest = standings
-            .iter()
-            .map(|it| it.latency)
-            .min()
-            .unwrap_or_default();
-        let is_slow = |(node, standing): (&Node, &Standing)| {
-            let delay = self.thrifty.delay(node.id());
-            let overtaken_after = delay.map(|it| it.max(TIMER_RESOLUTION).saturating_add(fastest));
-            let mut limits = overtaken_after.into_iter().chain(self.timeout);
-            standing.samples > 0 && limits.any(|limit| standing.latency > limit)
-        };
-        View {
-            is_slow: nodes.iter().zip(&standings).map(is_slow).collect(),
+        let mut view = View {
             states,
             nodes,
-            standings,
+            standings: standings.collect(),
+            is_slow: Vec::new(),
             now,
-        }
+        };
+        // The time for which a hedge waits, at best.
+        let quorum_latency = LazyCell::new(|| {
+            let latency = |index: usize| view.standings[index].latency;
+            let fastest = self.pick(&view, |index| {
+                (!view.is_demoted(index)).then(|| cost::of(latency(index)))
+            });
+            fastest.into_iter().map(latency).max()
+        });
+        let is_slow = |(node, standing): (&Node, &Standing)| {
+            let delay = self
+                .thrifty
+                .delay(node.id())
+                .map(|it| it.max(TIMER_RESOLUTION));
+            let lateness = delay.and_then(|delay| standing.latency.checked_sub(delay));
+            let is_overtaken =
+                lateness.is_some_and(|late| quorum_latency.is_some_and(|it| late > it));
+            standing.samples > 0
+                && (is_overtaken || self.timeout.is_some_and(|it| standing.latency > it))
+        };
+        let is_slow = nodes.iter().zip(&view.standings).map(is_slow).collect();
+        view.is_slow = is_slow;
+        view
     }
 
     /// Returns the strategy's quorum without the nodes to avoid, and the probes that are due.
@@ -337,7 +352,7 @@ impl Selection {
             NodeState::Late | NodeState::Probing | NodeState::BackingOff { is_replaced: true } => {
                 Some(cost::ABANDONED)
             }
-            NodeState::Skipped | NodeState::Failed => None,
+            NodeState::Skipped | NodeState::Failed | NodeState::Detached => None,
         })
     }
 
@@ -391,11 +406,15 @@ impl View<'_> {
         self.is_demoted(index) || self.is_slow[index]
     }
 
-    /// Returns the cost of contacting a node with this `rank`. Demoted nodes take turns instead, so
-    /// that a hung one cannot hide one that has recovered.
+    /// Returns the cost of contacting a node with this `rank`. Demoted nodes take turns, so that a hung
+    /// one cannot hide one that has recovered. Those that failed in the same call keep their ranks.
     fn contact_cost(&self, index: usize, rank: u64) -> u64 {
         match self.standings[index].demoted_at {
-            Some(at) => cost::DEMOTED - cost::of(self.now - at),
+            Some(at) => {
+                let others = self.standings.iter().filter_map(|it| it.demoted_at);
+                let turn = others.filter(|other| *other < at).count() as u64;
+                cost::DEMOTED + turn * cost::MAX_RANK + rank
+            }
             None if self.is_slow[index] => cost::SLOW + cost::of(self.standings[index].latency),
             None => cost::NOT_CONTACTED + rank,
         }

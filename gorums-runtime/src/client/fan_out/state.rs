@@ -9,7 +9,7 @@
 //!                      └───────── BackingOff ──────────────┘
 //! ```
 //!
-//! A unary reply leads straight to `Answered`.
+//! A unary reply leads straight to `Answered`. At the decision, an unanswered probe becomes `Detached`.
 
 use smallvec::SmallVec;
 use tokio::time::Instant;
@@ -44,6 +44,8 @@ pub(crate) enum NodeState {
     },
     Answered,
     Failed,
+    /// The node was only probed, and the decided call no longer follows it.
+    Detached,
 }
 
 impl NodeState {
@@ -71,12 +73,13 @@ impl NodeState {
 /// The state machine of one call. It does no I/O and sets no timers.
 ///
 /// Its owner reports events, performs each [`next_action`](Self::next_action), and asks again at
-/// [`wake_at`](Self::wake_at). Each contacted node ends exactly once, as `Answered` or `Failed`.
+/// [`wake_at`](Self::wake_at). Each contacted node ends exactly once, as `Answered`, `Failed` or `Detached`.
 #[derive(Debug)]
 pub(super) struct CallState {
     nodes: SmallVec<[NodeState; INLINE_NODES]>,
     /// The number of pending nodes, so that a poll need not count them.
     pending: usize,
+    has_reply: bool,
     started_at: Instant,
     /// `None` for an ordinary call, which sends all its requests once, at the start.
     policy: Option<Box<Policy>>,
@@ -140,6 +143,7 @@ impl CallState {
         Self {
             nodes: SmallVec::from_elem(NodeState::NotContacted, nodes),
             pending: 0,
+            has_reply: false,
             started_at,
             policy,
         }
@@ -155,6 +159,12 @@ impl CallState {
     #[inline]
     pub(super) fn pending(&self) -> usize {
         self.pending
+    }
+
+    /// Returns whether any node has replied.
+    #[inline]
+    pub(super) fn has_reply(&self) -> bool {
+        self.has_reply
     }
 
     /// Returns the start of the latest attempt at the node at `index`.
@@ -192,6 +202,7 @@ impl CallState {
         {
             policy.first_reply(index, &self.nodes, nodes);
         }
+        self.has_reply = true;
         let state = if is_streamed {
             NodeState::Streaming
         } else {
@@ -256,11 +267,21 @@ impl CallState {
         status
     }
 
-    /// Records the decision. Pending nodes become stragglers, and no other node is contacted.
-    pub(super) fn decide(&mut self) {
-        if let Some(policy) = &mut self.policy {
-            policy.selection = None;
+    /// Records the decision. Pending nodes become stragglers, and no other node is contacted. Returns
+    /// the pending probes with their last states, which the caller must detach.
+    #[inline]
+    pub(super) fn decide(&mut self) -> Vec<(usize, NodeState)> {
+        let Some(selection) = self.policy.as_mut().and_then(|it| it.selection.take()) else {
+            return Vec::new();
+        };
+        let nodes = self.nodes.iter().copied().enumerate();
+        let probes: Vec<_> = nodes
+            .filter(|(index, state)| selection.is_probe(*index) && state.is_unanswered())
+            .collect();
+        for (index, _) in &probes {
+            self.set(*index, NodeState::Detached);
         }
+        probes
     }
 
     /// Returns the requests that are due at `now`. The caller must [`send`](Self::send) or

@@ -22,6 +22,9 @@ impl Manager {
     /// start later. New one-way calls fail. A failed call is not an error here, because its caller or
     /// [`node_errors`](Self::node_errors) reports it.
     ///
+    /// It also announces the exit to nodes that have received one-way messages, so that their handlers are not cancelled. That
+    /// can take up to a second if a node is silent.
+    ///
     /// ```no_run
     /// # async fn example(manager: gorums_runtime::Manager) {
     /// if let Err(error) = manager.shutdown(std::time::Duration::from_secs(2)).await {

@@ -20,8 +20,8 @@ const LATENCY_SAMPLE_WEIGHT: f64 = 0.2;
 const RANKED_SAMPLES: usize = 4;
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(20);
 const MAX_PROBE_INTERVAL: Duration = Duration::from_secs(2);
-/// The time between probes of a node that is not demoted.
-const MEASUREMENT_INTERVAL: Duration = Duration::from_millis(500);
+/// A node that is not demoted is probed once per round trip, or at least this often. Its queue may drain quickly.
+const MAX_MEASUREMENT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The value of a duration in nanoseconds before its first sample.
 const UNMEASURED: u64 = u64::MAX;
@@ -78,14 +78,14 @@ struct Demotion {
     next_probe_at: Option<Instant>,
     /// The number of demotions and probes since the last accepted reply.
     strikes: u32,
-    /// The time of the latest failure of a demoted node.
+    /// The start of the latest failed request of a demoted node.
     failed_at: Option<Instant>,
 }
 
 /// A node's standing for the thrifty calls of one method.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Standing {
-    /// The time of the latest failure, if the node is demoted.
+    /// The start of the latest failed request, if the node is demoted.
     pub(crate) demoted_at: Option<Instant>,
     pub(crate) replied_at: Option<Instant>,
     /// The number of recent replies.
@@ -99,6 +99,8 @@ pub(crate) struct Standing {
 pub(crate) struct Attempt {
     pub(crate) method: &'static MethodDescriptor,
     pub(crate) sent_at: Instant,
+    /// Whether another node has replied to the same call.
+    pub(crate) is_outrun: bool,
 }
 
 /// The scrutiny that a reply has passed.
@@ -211,7 +213,7 @@ impl Health {
             // Only a local status has a source. A handler speaks for its own method alone.
             Code::Unavailable if status.source().is_none() => self.update(|details| {
                 if let Some(method) = details.find(attempt.method) {
-                    method.demotion.begin(Instant::now());
+                    method.demotion.begin(attempt.sent_at);
                 }
             }),
             Code::Unavailable => self.demote(Some(attempt.method)),
@@ -226,16 +228,19 @@ impl Health {
     }
 
     /// Demotes the node for the unanswered `attempt`, unless it has answered another request since.
+    ///
+    /// Other methods are affected only if the node was outrun. A long poll times out on healthy nodes.
     pub(crate) fn record_silence(&self, attempt: Attempt) {
-        let now = Instant::now();
+        let sent_at = attempt.sent_at;
         self.update(|details| {
-            if self.replied_at.load(Ordering::Relaxed) <= self.offset(attempt.sent_at) {
-                details.demotion.begin(now);
+            if attempt.is_outrun && self.replied_at.load(Ordering::Relaxed) <= self.offset(sent_at)
+            {
+                details.demotion.begin(sent_at);
             }
             if let Some(method) = details.find(attempt.method)
-                && method.replied_at <= Some(attempt.sent_at)
+                && method.replied_at <= Some(sent_at)
             {
-                method.demotion.begin(now);
+                method.demotion.begin(sent_at);
             }
         });
     }
@@ -278,10 +283,12 @@ impl Health {
     pub(crate) fn take_probe(&self, method: &MethodDescriptor, now: Instant) -> bool {
         self.update(|details| {
             if !details.demotion.is_active() && !details.track(method).demotion.is_active() {
-                let measured_at = &mut details.track(method).measured_at;
-                let is_due = measured_at.is_none_or(|at| at + MEASUREMENT_INTERVAL <= now);
+                let method = details.track(method);
+                let round_trip = method.fastest().unwrap_or(Duration::MAX);
+                let interval = round_trip.clamp(MIN_PROBE_INTERVAL, MAX_MEASUREMENT_INTERVAL);
+                let is_due = method.measured_at.is_none_or(|at| at + interval <= now);
                 if is_due {
-                    *measured_at = Some(now);
+                    method.measured_at = Some(now);
                 }
                 return is_due;
             }
@@ -410,10 +417,11 @@ impl Demotion {
         self.next_probe_at.is_none_or(|at| at <= now)
     }
 
-    fn begin(&mut self, now: Instant) {
-        self.failed_at = Some(now);
+    /// Begins or renews the demotion, for a request that was sent at `sent_at`.
+    fn begin(&mut self, sent_at: Instant) {
+        self.failed_at = self.failed_at.max(Some(sent_at));
         if !self.is_active() {
-            self.strike(now);
+            self.strike(Instant::now());
         }
     }
 

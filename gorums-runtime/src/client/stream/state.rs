@@ -130,7 +130,12 @@ impl Request {
         let method = channel.method();
         Self {
             channel: Some((Arc::clone(channel), index)),
-            attempt: Attempt { method, sent_at },
+            // The stream records only the outcomes of stragglers.
+            attempt: Attempt {
+                method,
+                sent_at,
+                is_outrun: true,
+            },
             stream: None,
             drain,
         }

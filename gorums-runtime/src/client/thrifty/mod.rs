@@ -27,12 +27,13 @@ const DEFAULT_MAX_TOKENS: u32 = 10;
 /// it, or its reply is rejected. All calls of a manager contribute to this. Thrifty calls then avoid
 /// the node until its next reply, and also while its replies take longer than their timeout, or than
 /// a hedge would. At intervals that grow to two seconds, a call sends it a *probe*
-/// in addition to a full quorum, and does not wait for it.
+/// in addition to a full quorum, and does not wait for it. A probe may outlive its call by two
+/// seconds, even with `cancel_rest`.
 ///
 /// Otherwise, a thrifty call behaves like any other. A node that was not contacted counts as neither
 /// a reply nor a failure. Deadlines, interceptors and
-/// [`cancel_rest`](crate::CallOptions::cancel_rest) apply as usual, except that `cancel_rest` lets
-/// a unary probe run for two more seconds. The method must be declared idempotent in its proto file; see
+/// [`cancel_rest`](crate::CallOptions::cancel_rest) apply as usual.
+/// The method must be declared idempotent in its proto file; see
 /// [`CallOptions::with_thrifty`](crate::CallOptions::with_thrifty).
 ///
 /// **Replacements reorder writes.** A replacement or hedged request is sent after the requests of

@@ -187,7 +187,7 @@ impl Channels {
         self.target().endpoint.attempts.retry_now();
     }
 
-    /// Probes the node's bulk connections from now on, because another of its connections has failed.
+    /// Probes the node's bulk connections, because another of its connections has failed.
     pub(crate) fn suspect_bulk(&self) {
         self.target().endpoint.attempts.suspect_bulk();
     }

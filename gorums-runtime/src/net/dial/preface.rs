@@ -101,7 +101,7 @@ impl PrefacedIo {
         self.connection.detect_silence(interval, has_failed);
     }
 
-    /// Dedicates the connection to bulk transfers. It is probed only once `suspicion` is set, because on a slow link a
+    /// Dedicates the connection to bulk transfers. It is probed only while `suspicion` is set, because on a slow link a
     /// probe would queue behind the transfer.
     pub(crate) fn for_bulk(mut self, suspicion: Arc<Flag>) -> Self {
         self.bulk = Some(self.connection.budget().start_bulk());

@@ -169,7 +169,7 @@ impl Reconnector {
 
     /// Makes the open bulk connections check that the node still responds on them.
     pub(crate) fn suspect_bulk(&self) {
-        let suspicions = std::mem::take(&mut self.0.state.lock().suspicions);
+        let suspicions = self.0.state.lock().suspicions.clone();
         suspicions
             .iter()
             .filter_map(Weak::upgrade)

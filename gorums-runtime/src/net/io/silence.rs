@@ -77,7 +77,7 @@ pub(super) struct Probe {
     /// The server's own empty SETTINGS frames that were hidden from h2, and are not yet acknowledged.
     owed_acks: usize,
     has_failed: Arc<Flag>,
-    /// If present, the check is suspended until this is set.
+    /// If present, the check runs only while this is set. Progress clears it.
     pub(super) trigger: Option<Arc<Flag>>,
 }
 
@@ -104,6 +104,9 @@ impl Probe {
     #[inline]
     pub(super) fn record_progress(&mut self) {
         self.last_progress = Instant::now();
+        if let Some(trigger) = &self.trigger {
+            trigger.clear();
+        }
     }
 
     /// Fails if the server has been silent for too long. Wakes the task when a frame becomes due.

@@ -55,6 +55,7 @@ impl Call<'_> {
         let attempt = Attempt {
             method: &READ,
             sent_at: self.state.sent_at(index),
+            is_outrun: false,
         };
         assert!(self.state.nodes()[index].is_in_flight());
         let code = match self.behaviors[index] {
@@ -199,7 +200,9 @@ async fn run_calls(rng: &mut Rng) {
         assert!(!is_decided(&call) || now.elapsed() < 1000 * MS, "{case}");
 
         let uncontacted = call.ids(|index| call.attempts[index] == 0);
-        call.state.decide();
+        for (probe, _) in call.state.decide() {
+            call.responses[probe] = None;
+        }
         call.run(rng, |_| false).await;
         assert_eq!(call.ids(|index| call.attempts[index] == 0), uncontacted);
         for (index, state) in call.state.nodes().iter().enumerate() {
