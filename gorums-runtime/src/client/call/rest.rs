@@ -26,11 +26,10 @@ use crate::util::{debug_fields, delayable};
 /// probed, do not appear.
 ///
 /// The stragglers keep the call's deadline, retries and interceptors, but are no longer cancelled
-/// with a parent call. They run in the background, whether or not the stream is polled, except
-/// that unread streamed replies pause them. A node that
-/// has not replied within [`max_lag`](crate::ManagerBuilder::max_lag) of the decision is cancelled,
-/// and appears with that error. Set `max_lag` or a timeout, because the manager's limit on the
-/// number of stragglers applies only once the stream is dropped.
+/// with a parent call. They run in a background task, which pauses only while streamed replies are
+/// unread. A node that has not replied within [`max_lag`](crate::ManagerBuilder::max_lag) of the
+/// decision is cancelled, and appears with that error. Set `max_lag` or a timeout, because the
+/// manager's limit on the number of stragglers applies only once the stream is dropped.
 ///
 /// # Cancel safety
 ///

@@ -356,7 +356,7 @@ impl Selection {
         })
     }
 
-    /// Returns the quorum with the lowest `cost`, or no nodes if there is no quorum.
+    /// Returns the quorum with the lowest `cost`, or no nodes if none can form.
     fn pick(&self, view: &View<'_>, cost: impl Fn(usize) -> Option<u64>) -> Vec<usize> {
         let system = self.thrifty.system();
         let universe = system.universe();

@@ -24,16 +24,18 @@ const DEFAULT_MAX_TOKENS: u32 = 10;
 /// contacts all remaining nodes as soon as the other requests have ended or are late.
 ///
 /// A node is *demoted* when it cannot be reached, a call times out on it, its replacement overtakes
-/// it, or its reply is rejected. All calls of a manager contribute to this. Thrifty calls then avoid
-/// the node until its next reply, and also while its replies take longer than their timeout, or than
-/// a hedge would. At intervals that grow to two seconds, a call sends it a *probe*
-/// in addition to a full quorum, and does not wait for it. A probe may outlive its call by two
-/// seconds, even with `cancel_rest`.
+/// it, or its reply is rejected. All calls of a manager contribute to this. Thrifty calls avoid a
+/// demoted node until its next reply. They also avoid a node whose recent replies took longer than
+/// their timeout, or than a hedge would.
 ///
-/// Otherwise, a thrifty call behaves like any other. A node that was not contacted counts as neither
-/// a reply nor a failure. Deadlines, interceptors and
-/// [`cancel_rest`](crate::CallOptions::cancel_rest) apply as usual.
-/// The method must be declared idempotent in its proto file; see
+/// At intervals of up to two seconds, a call sends such a node a *probe*: the same request, in
+/// addition to a full quorum. The call does not wait for it, so the first call after a timeout may
+/// use a more distant node. A probe can outlive its call by two seconds, even with `cancel_rest`.
+///
+/// Otherwise, a thrifty call behaves like any other. A node that was not contacted counts as
+/// neither a reply nor a failure. Deadlines, interceptors and
+/// [`cancel_rest`](crate::CallOptions::cancel_rest) apply as usual. The method must be declared
+/// idempotent in its proto file; see
 /// [`CallOptions::with_thrifty`](crate::CallOptions::with_thrifty).
 ///
 /// **Replacements reorder writes.** A replacement or hedged request is sent after the requests of
