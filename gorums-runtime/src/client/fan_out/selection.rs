@@ -157,7 +157,9 @@ impl Selection {
         if !std::mem::take(&mut self.is_stale) && self.wake_at.is_none_or(|at| now < at) {
             return Vec::new();
         }
-        if !states.contains(&NodeState::NotContacted) || self.deadline.had_passed(now) {
+        let is_closed = nodes.iter().all(|node| node.tasks().is_closed());
+        if !states.contains(&NodeState::NotContacted) || self.deadline.had_passed(now) || is_closed
+        {
             self.wake_at = None;
             return Vec::new();
         }

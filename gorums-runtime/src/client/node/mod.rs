@@ -259,7 +259,14 @@ impl Node {
         let lanes = self.lanes().into_iter();
         let queued =
             lanes.map(|lane| lane.stream.unconfirmed() + lane.message_streams.unconfirmed());
-        queued.sum::<usize>() + self.info().drain.one_way.len()
+        let (queued, drain) = (queued.sum::<usize>(), &self.info().drain);
+        // A detached message can leave its queue before its task counts the failure. That is the rule when a node closes.
+        let unsettled = if self.info().is_closed() {
+            queued + drain.detached.len()
+        } else {
+            queued.max(drain.detached.len())
+        };
+        unsettled + drain.one_way.len()
     }
 
     #[inline]

@@ -34,6 +34,10 @@ impl Checker<'_> {
             self.scenario.has(Feature::LegacyProtocol) && call.plan.kind.streams_replies();
         let outlasts_connection =
             never_ends && self.scenario.has(Feature::ConnectionAgeing) && run.is_some();
+        // A legacy client does not reconnect, so the end of the grace period catches some of its requests in transit.
+        let is_left_behind = self.scenario.has(Feature::LegacyProtocol)
+            && run.is_none()
+            && error.status().message() == "the stream was closed after a GOAWAY";
         let is_planned = match error.code() {
             PLANNED_FAILURE => return has_ended(RunEnd::Failed),
             Code::Internal => return has_ended(RunEnd::Panicked),
@@ -42,6 +46,7 @@ impl Checker<'_> {
             Code::Unavailable => {
                 self.may_miss_handover(call, run.is_some())
                     || Exception::Legacy.waives(Ends, outlasts_connection)
+                    || Exception::AgedConnection.waives(Graceful, is_left_behind)
             }
             Code::DeadlineExceeded => self.has_expired(call, call.ended()) || self.may_lag(call),
             Code::Cancelled => self.has_expired(call, call.ended()) || self.is_abandoned(call),
@@ -52,7 +57,7 @@ impl Checker<'_> {
             && !Exception::Legacy.waives(Ends, never_ends)
             // The error may be that of a later attempt.
             && !call.plan.may_retry()
-            && run.is_some_and(|run| self.ends_within_grace(run));
+            && run.is_some_and(|run| self.ends_within_grace(run) && !self.has_expired(call, run.ended()));
         is_planned
             || self.is_duplicate(call, node)
             || self.is_cut_off(call, node, call.ended())
@@ -119,6 +124,8 @@ impl Checker<'_> {
             || self.is_cut_off(call, node, call.ended())
             || self.is_duplicate(call, node)
             || self.may_miss_handover(call, false)
+            // The node of an aged connection closes, which ends its retries.
+            || Exception::ReverseCall.waives(Graceful, call.is_reverse && self.scenario.has(Feature::ConnectionAgeing))
     }
 
     /// Returns whether the request to `node` may have been waiting at its `expiry`, and the caller was told.
@@ -175,7 +182,12 @@ impl Checker<'_> {
         // A system only logs its unfinished requests.
         let is_reported =
             matches!(process.host, Host::Server(_)) || process.unfinished.contains(&node);
-        (has_timed_out && is_reported)
+        // A shutdown stops waiting for a node that is removed.
+        let is_removed = || {
+            self.causes(call, node, until)
+                .any(|it| it == Cause::NodeRemoval)
+        };
+        (is_reported && (has_timed_out || is_removed()))
             || Exception::SenderGone.waives(Graceful, !exit.is_graceful)
             || Exception::ReverseCall.waives(Graceful, call.is_reverse)
             || Exception::NotAwaited
