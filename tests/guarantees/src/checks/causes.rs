@@ -34,10 +34,7 @@ impl Checker<'_> {
             self.scenario.has(Feature::LegacyProtocol) && call.plan.kind.streams_replies();
         let outlasts_connection =
             never_ends && self.scenario.has(Feature::ConnectionAgeing) && run.is_some();
-        // A legacy client does not reconnect, so the end of the grace period catches some of its requests in transit.
-        let is_left_behind = self.scenario.has(Feature::LegacyProtocol)
-            && run.is_none()
-            && error.status().message() == "the stream was closed after a GOAWAY";
+        let is_left_behind = run.is_none() && self.is_left_behind(error);
         let is_planned = match error.code() {
             PLANNED_FAILURE => return has_ended(RunEnd::Failed),
             Code::Internal => return has_ended(RunEnd::Panicked),
@@ -64,6 +61,16 @@ impl Checker<'_> {
             || self
                 .causes(call, node, call.ended())
                 .any(|cause| !(cause == Cause::GracefulRestart && is_owed_reply))
+    }
+
+    /// Returns whether `error` rejects the request of a legacy client at the end of a connection's grace period. Such a
+    /// client does not reconnect in time.
+    fn is_left_behind(&self, error: &NodeError) -> bool {
+        self.scenario.has(Feature::LegacyProtocol)
+            && error
+                .status()
+                .message()
+                .ends_with("the stream was closed after a GOAWAY")
     }
 
     /// Returns whether `call` may end without hearing from its nodes.
@@ -94,6 +101,11 @@ impl Checker<'_> {
         };
         let expires = |expiry| self.expires_unhandled(id, call, node, expiry);
 
+        let is_left_behind = self.history.reports.iter().any(|report| {
+            (report.process, report.error.node_id()) == (call.process, node)
+                && report.time >= call.started
+                && self.is_left_behind(&report.error)
+        });
         // Once a later call has reached the node, no later event can explain the loss.
         let overtaken_at = self.overtaken_at(id, call, node).unwrap_or(Duration::MAX);
 
@@ -101,6 +113,7 @@ impl Checker<'_> {
             || self.is_cut_off(call, node, overtaken_at)
             || self.is_duplicate(call, node)
             || self.may_miss_handover(call, false)
+            || Exception::AgedConnection.waives(Graceful, is_left_behind)
             || Exception::Thrifty.waives(Graceful, plan.is_thrifty)
             || Exception::CancelledStraggler.waives(
                 Graceful,
