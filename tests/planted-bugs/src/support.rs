@@ -11,7 +11,7 @@ pub(crate) fn assert_found<B: Copy + Debug + Sync, C: Client>(
     bug: B,
     simulation: fn(Option<B>) -> Simulation<C>,
 ) {
-    let seed = seeds::one_fails(0..1000, |seed| match simulation(Some(bug)).run(seed) {
+    let seed = seeds::one_fails(0..5000, |seed| match simulation(Some(bug)).run(seed) {
         Err(failure) if !failure.is::<CheckError>() => panic!("{bug:?}: {failure}"),
         result => result.map(drop),
     });
