@@ -18,6 +18,9 @@ const SERVER: usize = 1;
 
 /// The state that both ends of a connection share.
 pub(crate) struct Connection {
+    /// The position in `Network::connections`.
+    pub(crate) index: usize,
+    pub(crate) opened: Instant,
     pub(crate) client: Host,
     pub(crate) server: Host,
     state: Mutex<State>,
@@ -37,8 +40,10 @@ pub(crate) struct State {
 }
 
 impl Connection {
-    pub(crate) fn new(client: Host, server: Host) -> Arc<Self> {
+    pub(crate) fn new(index: usize, client: Host, server: Host) -> Arc<Self> {
         Arc::new(Self {
+            index,
+            opened: Instant::now(),
             client,
             server,
             state: Mutex::default(),

@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
+use crate::checks::{Exception, Guarantee};
 use crate::connection::Connection;
-use crate::history::{Cause, Disruption, Silence};
+use crate::history::{Call, Cause, Disruption, Silence};
 use crate::network::Host;
+use crate::plan::Kind;
 use crate::process::Process;
 use crate::scenario::{Feature, Mode};
 use crate::world::World;
@@ -150,13 +152,31 @@ pub(crate) async fn restart_soon(world: Arc<World>, host: Host) {
     }
 }
 
-/// Silences `connections` for good. If the runtime need not notice that, the operating system gives up on them in the end.
-async fn silence(world: &World, connections: Vec<Arc<Connection>>) {
+/// Silences `connections` for good. The operating system gives up on those whose silence the runtime need not notice.
+async fn silence(world: &World, mut connections: Vec<Arc<Connection>>) {
     connections.iter().for_each(|it| it.silence());
-    if !world.scenario.notices_silence() || world.scenario.mode == Mode::Real {
+    // On the real clock, detection would take too long.
+    connections.retain(|it| world.scenario.mode == Mode::Real || !is_monitored(world, it));
+    if !connections.is_empty() {
         sleep(world.duration(60_000)).await;
         connections.iter().for_each(|it| it.reset());
     }
+}
+
+/// Returns whether the client of `connection` must notice its silence.
+fn is_monitored(world: &World, connection: &Connection) -> bool {
+    let history = world.history();
+    let is_upload = |call: &Call| call.plan.kind == Kind::Upload;
+    let follows_upload = history.calls.iter().any(|call| {
+        is_upload(call)
+            && history.processes[call.process].host == connection.client
+            && call.started <= world.time_of(connection.opened)
+    });
+    let carries_stream = history.runs.iter().any(|run| {
+        run.connection == Some(connection.index) && !is_upload(&history.calls[run.call])
+    });
+    let is_plain = world.has(Feature::PlainGrpc) || (follows_upload && !carries_stream);
+    world.has(Feature::Pings) || !Exception::PlainGrpc.waives(Guarantee::Ends, is_plain)
 }
 
 /// Records the failures of single connections. Each lasts until both ends have closed the connection.
@@ -169,7 +189,8 @@ pub(crate) fn record_connections(world: &World) {
             && !world.has(Feature::ReverseCalls)
             && !world.scenario.may_misroute()
     };
-    for (index, connection) in connections.iter().enumerate() {
+    for connection in &connections {
+        let index = connection.index;
         let state = connection.state();
         let (cause, started) = match (state.silenced, state.reset) {
             (Some(time), _) => (Cause::ConnectionSilence, time),

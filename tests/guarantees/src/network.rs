@@ -133,9 +133,9 @@ impl Network {
                 [Box::pin(client), Box::pin(server)]
             }
         };
-        let port = self.connections.len() as u16;
-        let source = SocketAddr::new(self.addresses[&from].ip(), port);
-        let connection = Connection::new(from, *host);
+        let index = self.connections.len();
+        let source = SocketAddr::new(self.addresses[&from].ip(), index as u16);
+        let connection = Connection::new(index, from, *host);
         let (client, server) = connection.ends(sockets, source, server_gate);
         self.connections.push(connection);
         queue.unbounded_send(Ok(server)).or(Err(refused))?;

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::checks::{Exception, Guarantee};
 use crate::plan::Kind;
 
 pub(crate) const MAX_SERVERS: u32 = 7;
@@ -209,12 +208,6 @@ impl Scenario {
     /// Returns whether a node may lead to a server with another id.
     pub(crate) fn may_misroute(&self) -> bool {
         self.has(Feature::Aliases) || self.has(Feature::StaleDns)
-    }
-
-    /// Returns whether clients notice a silent connection on their own.
-    pub(crate) fn notices_silence(&self) -> bool {
-        let is_plain = self.has(Feature::PlainGrpc) || self.kinds.contains(&Kind::Upload);
-        self.has(Feature::Pings) || !Exception::PlainGrpc.waives(Guarantee::Ends, is_plain)
     }
 
     /// Returns the range of the servers' `max_connection_age`, in milliseconds.

@@ -9,7 +9,7 @@ use gorums_runtime::tonic::Code;
 
 use super::Guarantee::{Ends, Graceful, NoSilentLoss, Order};
 use super::{Checker, Exception, TIMER_SLACK};
-use crate::history::{Call, Cause, Exit, Run, RunEnd};
+use crate::history::{Call, Cause, Disruption, Exit, Run, RunEnd};
 use crate::network::{ALIAS, Host, MAX_TRANSIT};
 use crate::plan::Kind;
 use crate::process::{MAX_BACKOFF, SMALL_MESSAGE_BYTES};
@@ -341,14 +341,6 @@ impl Checker<'_> {
                 !call.is_reverse && (id == node.get() || self.scenario.may_misroute())
             }
         };
-        // A connection to the wrong server lasts until a call reveals it, and real time has no upper bounds.
-        let recovery = |cause| {
-            if cause == Cause::StaleDns || self.scenario.mode == Mode::Real {
-                Duration::MAX
-            } else {
-                2 * MAX_BACKOFF
-            }
-        };
         let disruptions = self.history.disruptions.iter();
         disruptions
             .filter(move |it| it.lane.is_none_or(|lane| lane == call.plan.lane))
@@ -364,10 +356,45 @@ impl Checker<'_> {
                             && matches!(it.cause, Cause::AddressChange | Cause::StaleDns))
                 }
             })
-            .filter(move |it| {
-                it.started <= until && call.started <= self.after(it.ended, recovery(it.cause))
-            })
+            .filter(move |it| it.started <= until && !self.has_recovered(call, node, it))
             .map(|it| it.cause)
+    }
+
+    /// Returns whether the effects of `disruption` on `node` had ended when `call` started.
+    fn has_recovered(&self, call: &Call, node: NodeId, disruption: &Disruption) -> bool {
+        let settled = self.after(disruption.ended, 2 * MAX_BACKOFF);
+        let is_confirmed = |node| self.has_replied_since(settled, call, node);
+        if call.started <= settled {
+            false
+        } else if disruption.cause == Cause::StaleDns && !call.is_reverse {
+            // A connection to the wrong server lasts until a call reveals it, and can fail the calls to that server too.
+            let is_misrouted = !(1..=self.scenario.servers).all(|id| is_confirmed(id.into()));
+            !Exception::SharedServer.waives(Ends, is_misrouted)
+        } else if disruption.cause == Cause::StaleDns || self.scenario.mode == Mode::Real {
+            // Real time has no upper bounds, so only a reply proves the recovery.
+            is_confirmed(node)
+        } else {
+            true
+        }
+    }
+
+    /// Returns whether the right process has answered a call to `node` between `since` and the start of `call`, on the
+    /// connection that `call` uses.
+    fn has_replied_since(&self, since: Duration, call: &Call, node: NodeId) -> bool {
+        let route = |call: &Call| {
+            let is_upload = call.plan.kind == Kind::Upload;
+            (call.process, call.is_reverse, call.plan.lane, is_upload)
+        };
+        let is_from_node = |&(from, run): &(NodeId, usize)| {
+            let host = self.history.processes[self.history.runs[run].process].host;
+            from == node && (call.is_reverse || host == Host::Server(node.get()))
+        };
+        self.history.calls.iter().any(|other| {
+            route(other) == route(call)
+                && other.started > since
+                && other.ended() < call.started
+                && other.replies.iter().any(is_from_node)
+        })
     }
 
     /// Returns whether `call` is oversized, or shares a gRPC message stream with an oversized call, which ends that stream.
