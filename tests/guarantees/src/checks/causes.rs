@@ -195,10 +195,9 @@ impl Checker<'_> {
         // A system only logs its unfinished requests.
         let is_reported =
             matches!(process.host, Host::Server(_)) || process.unfinished.contains(&node);
-        // A shutdown stops waiting for a node that is removed.
         let is_removed = || {
-            self.causes(call, node, until)
-                .any(|it| it == Cause::NodeRemoval)
+            let mut causes = self.causes(call, node, until);
+            Exception::NodeRemoved.waives(Graceful, causes.any(|it| it == Cause::NodeRemoval))
         };
         (is_reported && (has_timed_out || is_removed()))
             || Exception::SenderGone.waives(Graceful, !exit.is_graceful)
@@ -283,7 +282,7 @@ impl Checker<'_> {
     pub(super) fn explains_overtaking(&self, call: &Call, later: &Call, node: NodeId) -> bool {
         let causes = || self.causes(call, node, later.started);
         let may_reconnect = self.scenario.has(Feature::ConnectionAgeing) || causes().count() > 0;
-        Exception::NodeAddedAgain.waives(Order, causes().any(|it| it == Cause::NodeRemoval))
+        Exception::NodeRemoved.waives(Order, causes().any(|it| it == Cause::NodeRemoval))
             || Exception::Legacy.waives(
                 Order,
                 self.scenario.has(Feature::LegacyProtocol) && may_reconnect,

@@ -29,7 +29,7 @@ exceptions! {
     RetryBudget: "`retry_budget`",
     Thrifty: "A thrifty call",
     ConcurrentMethod: "A method with the option `gorums.concurrent`",
-    NodeAddedAgain: "A node is removed and added again",
+    NodeRemoved: "A node is removed",
     StragglerLimits: "`max_lag` and `straggler_limit`",
     CancelledStraggler: "`cancel_rest`, or a deadline that passes after the decision",
     Limits: "A [limit](limits.md) is reached",

@@ -9,7 +9,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use gorums_runtime::NodeId;
+use gorums_runtime::{Backoff, NodeId};
 
 use crate::history::{Call, CallEnd, History, Run, RunEnd};
 use crate::network::Host;
@@ -252,7 +252,7 @@ impl Checker<'_> {
         // An attempt that would miss the deadline is not made, and a thrifty call may replace the node instead.
         if !call.plan.may_retry()
             || call.plan.is_thrifty
-            || self.has_expired(call, Duration::MAX)
+            || self.has_expired(call, call.ended().saturating_add(Backoff::default().max()))
             || Exception::RetryBudget
                 .waives(Guarantee::Graceful, self.scenario.has(Feature::RetryBudget))
         {
