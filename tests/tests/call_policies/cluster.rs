@@ -181,6 +181,10 @@ impl<const N: usize> Cluster<N> {
         self.links[index].reversed().set_paused(is_off);
     }
 
+    pub(crate) fn reset(&self, index: usize) {
+        self.links[index].reset();
+    }
+
     pub(crate) fn dials(&self, index: usize) -> usize {
         self.dials[index].load(Ordering::Relaxed)
     }

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
 use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, ids};
-use crate::hedging::read;
+use crate::hedging::{read, read_in_turn};
 
 #[tokio::test(start_paused = true)]
 async fn calls_avoid_a_powered_off_host_until_it_is_back() {
@@ -285,4 +285,108 @@ async fn nodes_that_no_hedge_would_overtake_share_the_load() {
     read(&disk, &thrifty, 500).await;
     let counts = cluster.take_request_counts();
     assert!(counts.iter().all(|count| *count > 250), "{counts:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn hung_node_does_not_hide_one_that_failed_once() {
+    on_both(async |transport| {
+        let majority = Quorums::majority(IDS);
+        let policies = [
+            Thrifty::in_order(&majority, IDS),
+            Thrifty::fastest(&majority),
+            Thrifty::uniform(&majority),
+        ];
+        for (thrifty, is_reset) in policies.iter().flat_map(|it| [(it, true), (it, false)]) {
+            let cluster = Cluster::start(transport, [2, 4, 6]);
+            let disk = cluster.client().await;
+            read(&disk, thrifty, 20).await;
+            cluster.replica(0).delay = FOREVER;
+            disk.read(EMPTY).all().await.expect_err("one node hangs");
+            let disk = disk.with_options(CallOptions::new().with_timeout(10 * SECOND));
+            let calls = (0..100).map(async |number| {
+                sleep(number * 50 * MS).await;
+                let call = disk.read(EMPTY).with_thrifty(thrifty).majority();
+                call.await.is_err()
+            });
+            let fault = async {
+                sleep(SECOND + 2 * MS).await;
+                if is_reset {
+                    cluster.reset(1);
+                } else {
+                    cluster.replica(1).failures = vec![Code::Unavailable];
+                }
+            };
+            let (has_failed, ()) = tokio::join!(join_all(calls), fault);
+            assert!(!has_failed[25..].contains(&true), "{has_failed:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_node_is_measured_without_errors() {
+    on_both(async |transport| {
+        for options in [CallOptions::new(), CallOptions::new().cancel_rest()] {
+            let cluster = Cluster::start(transport, [2, 4, 6]);
+            let (manager, disk) = cluster.connect().await;
+            let mut errors = manager.node_errors();
+            let disk = disk.with_options(options.with_timeout(60 * SECOND));
+            for (index, seconds) in [1, 1, 4].into_iter().enumerate() {
+                cluster.replica(index).delay = seconds * SECOND;
+            }
+            read_in_turn(&disk, &Thrifty::fastest(&Quorums::majority(IDS)), 100).await;
+            let counts = cluster.take_request_counts();
+            assert!(counts[2] < 10, "{counts:?}");
+            let error = errors.next().now_or_never();
+            assert!(error.is_none(), "{error:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn probe_restores_a_slow_node() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]);
+        let (_manager, disk) = cluster.connect().await;
+        let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS);
+        cluster.replica(0).failures = vec![Code::Unavailable];
+        for (index, seconds) in [4, 1, 1].into_iter().enumerate() {
+            cluster.replica(index).delay = seconds * SECOND;
+        }
+        read_in_turn(&disk, &thrifty, 10).await;
+        cluster.take_request_counts();
+        read(&disk, &thrifty, 10).await;
+        assert_eq!(cluster.take_request_counts(), [10, 10, 0]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn stragglers_of_a_long_poll_do_not_delay_the_next_call() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2, 4, 300]);
+        let disk = cluster.client().await;
+        (0..2).for_each(|index| cluster.replica(index).delay = FOREVER);
+        disk.poll(EMPTY).first().await.expect("the far node");
+        (0..2).for_each(|index| cluster.replica(index).delay = Duration::ZERO);
+        sleep(SECOND).await;
+        let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS);
+        assert!(read(&disk, &thrifty, 1).await[0] < 10 * MS);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn call_to_removed_nodes_names_the_cause() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]);
+        let (manager, disk) = cluster.connect().await;
+        IDS.into_iter().for_each(|id| drop(manager.remove_node(id)));
+        let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS);
+        let call = disk.read(EMPTY).with_thrifty(&thrifty).majority();
+        let error = call.await.expect_err("no node is left").to_string();
+        assert!(error.contains("removed"), "{error}");
+    })
+    .await;
 }

@@ -27,6 +27,13 @@ pub(crate) async fn read(disk: &DiskConfiguration, thrifty: &Thrifty, calls: u32
     latencies
 }
 
+/// Starts each read when the previous one has succeeded.
+pub(crate) async fn read_in_turn(disk: &DiskConfiguration, thrifty: &Thrifty, calls: u32) {
+    for _ in 0..calls {
+        read(disk, thrifty, 1).await;
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn hung_replica_is_demoted_and_restored_without_failed_calls() {
     on_both(async |transport| {
@@ -166,4 +173,19 @@ async fn other_calls_do_not_change_a_policys_percentile() {
     join_all((0..50).map(|_| disk.read(slow).all().into_future())).await;
     cluster.replica(0).delay = FOREVER;
     assert!(read(&disk, &thrifty, 1).await[0] < 10 * MS);
+}
+
+#[tokio::test(start_paused = true)]
+async fn budget_holds_if_all_nodes_take_most_of_the_timeout() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 5]);
+        let disk = cluster.client().await;
+        (0..5).for_each(|index| cluster.replica(index).delay = 300 * MS);
+        let thrifty = Thrifty::uniform(&Quorums::majority(ids::<5>())).hedge_after(10 * MS);
+        read_in_turn(&disk, &thrifty.hedge_budget(0.25, 2), 100).await;
+        let extra = cluster.take_request_counts().iter().sum::<usize>() - 300;
+        // The budget allows 27, and the first call borrows two.
+        assert!(extra <= 29, "{extra}");
+    })
+    .await;
 }

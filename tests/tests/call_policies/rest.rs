@@ -1,6 +1,11 @@
 //! The responses that remain after a quorum call is decided.
 
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use futures::{FutureExt, StreamExt};
+use gorums_runtime::errors::QuorumCallError;
 use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{Context, Retry, System, Thrifty, Transport, testing};
 use tests::generated::disk::Job;
@@ -120,16 +125,30 @@ async fn reply_that_arrived_with_the_decision_is_ready_at_once() {
     assert!(matches!(rest.next().now_or_never(), Some(Some((_, Ok(_))))));
 }
 
-/// A replica whose writes with a wait first write to all members, and fail like the first straggler.
-struct Coordinator(DiskConfiguration);
+/// A replica whose writes with a wait first write to all members, and whose other writes are counted.
+struct Coordinator {
+    members: DiskConfiguration,
+    /// Whether a write fails like its first straggler.
+    awaits_rest: bool,
+    writes: Arc<AtomicUsize>,
+}
 
 impl DiskReplica for Coordinator {
     async fn write(&self, _: &Context, job: Job) -> Result<Job, Status> {
         if job == EMPTY {
+            self.writes.fetch_add(1, Ordering::Relaxed);
             return Ok(job);
         }
-        let (_, mut rest) = self.0.write(EMPTY).majority().with_rest().await?;
-        Ok(rest.next().await.expect("a straggler").1?)
+        let call = self.members.write(EMPTY).independent().majority();
+        let mut call = pin!(call.with_rest());
+        assert!(futures::poll!(&mut call).is_pending());
+        sleep(job.wait_ms * MS).await;
+        let (_, mut rest) = call.await?;
+        if self.awaits_rest {
+            rest.next().await.expect("a straggler").1?;
+        }
+        sleep(5 * MS).await;
+        Ok(job)
     }
 
     async fn read(&self, _: &Context, job: Job) -> Result<Job, Status> {
@@ -145,26 +164,42 @@ impl DiskReplica for Coordinator {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn self_deadlock_through_the_rest_is_detected() {
-    let coordinator = |system: &System| {
-        DiskReplicaServer::new(Coordinator(DiskConfiguration::new(system.configuration())))
+/// Lets the first of three members coordinate a write for itself. Returns its result, and the number of applied writes.
+async fn coordinate(wait_ms: u32, awaits_rest: bool) -> (Result<(), QuorumCallError>, usize) {
+    let writes = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&writes);
+    let coordinator = move |system: &System| {
+        DiskReplicaServer::new(Coordinator {
+            members: DiskConfiguration::new(system.configuration()),
+            awaits_rest,
+            writes: Arc::clone(&counter),
+        })
     };
     let systems = testing::systems(3, coordinator).await.expect("they start");
     systems.connected().await;
     let own = systems.system(IDS[0]).configuration().first(1);
-    let call = DiskConfiguration::new(own.expect("itself")).write(Job {
-        wait_ms: 1,
-        ..EMPTY
-    });
-    let error = call
-        .with_timeout(60 * SECOND)
-        .first()
+    let call = DiskConfiguration::new(own.expect("itself")).write(Job { wait_ms, ..EMPTY });
+    let result = call.with_timeout(60 * SECOND).first().await;
+    sleep(SECOND).await;
+    (result.map(drop), writes.load(Ordering::Relaxed))
+}
+
+#[tokio::test(start_paused = true)]
+async fn self_deadlock_through_the_rest_is_detected() {
+    let error = coordinate(1, true)
         .await
+        .0
         .expect_err("it waits for itself");
     assert_eq!(
         error.errors()[0].code(),
         Code::FailedPrecondition,
         "{error}"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn unread_rest_reaches_the_process_that_its_handler_has_blocked() {
+    let (result, writes) = coordinate(1500, false).await;
+    result.expect("a majority");
+    assert_eq!(writes, 3);
 }

@@ -391,7 +391,7 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
         });
         let value = decision.await?;
         call.expedite_if_critical();
-        call.fan_out.decide();
+        call.fan_out.decide(call.cancel_rest);
         let stragglers = RunningResponses::new::<M>(call.fan_out);
         let rest = Rest::new(call.errors, stragglers, call.cancel_rest);
         Ok((value, rest))

@@ -13,7 +13,7 @@ use tonic::Status;
 
 use super::responses::{Response, RunningResponses};
 use crate::client::fan_out::NodeState;
-use crate::client::nested::Waiter;
+use crate::client::nested::{BlockingCall, Waiter};
 use crate::client::node_state::NodeError;
 use crate::rpc::{Deadline, DeadlineTimer};
 use crate::util::{debug_fields, delayable};
@@ -22,8 +22,8 @@ use crate::util::{debug_fields, delayable};
 /// [`QuorumCall::with_rest`](crate::QuorumCall::with_rest).
 ///
 /// It yields the errors that occurred before the decision, and then the reply or error of each
-/// straggler as it arrives. Nodes that were skipped, or that a thrifty call did not contact or only
-/// probed, do not appear.
+/// straggler as it arrives. Skipped nodes do not appear. Neither do those that a thrifty call did
+/// not contact, or whose probe was still unanswered at the decision.
 ///
 /// The stragglers keep the call's deadline, retries and interceptors, but are no longer cancelled
 /// with a parent call. They run in a background task, which pauses only while streamed replies are
@@ -68,9 +68,11 @@ impl<R: Message + Default + 'static> Rest<R> {
         };
         let mut ready: VecDeque<_> = errors.into_iter().map(failure).collect();
         let mut cx = Context::from_waker(Waker::noop());
-        while let Poll::Ready(Some(responses)) = task.poll_responses(&mut cx) {
-            ready.extend(responses);
-        }
+        BlockingCall::suspend(|| {
+            while let Poll::Ready(Some(responses)) = task.poll_responses(&mut cx) {
+                ready.extend(responses);
+            }
+        });
         let waiter = Waiter::new();
         if task.stragglers.fan_out.pending() > 0 {
             runtime.spawn(delayable(waiter.clone().run(Box::new(task).run())));

@@ -28,7 +28,7 @@ use crate::rpc::status::never_sent;
 use crate::rpc::{AnyMessage, Envelope, NodeId, ServerId, Transport};
 use crate::wire::{CallNumber, Payload};
 
-/// The time for which a probe outlives its call.
+/// The time for which a probe outlives a call that cancels its stragglers.
 const MAX_PROBE_WAIT: Duration = Duration::from_secs(2);
 
 /// The requests of one call, on either transport.
@@ -529,13 +529,13 @@ impl InFlight {
 
     /// Records the decision of the call, and detaches its probes.
     #[inline]
-    pub(super) fn decide(&mut self) {
+    pub(super) fn decide(&mut self, keeps_stragglers: bool) {
         if self.attempts.is_none() {
             return;
         }
         for (index, state) in self.state.decide() {
             if state.is_in_flight() {
-                self.detach_probe(index);
+                self.detach_probe(index, keeps_stragglers);
             }
         }
         for index in 0..self.state.nodes().len() {
@@ -548,9 +548,12 @@ impl InFlight {
     /// Lets a probe continue for a while, even with `cancel_rest`: a slower node would otherwise stay
     /// demoted for good. A shutdown does not wait for it.
     #[cold]
-    fn detach_probe(&mut self, index: usize) {
+    fn detach_probe(&mut self, index: usize, keeps_stragglers: bool) {
         let (node, attempt) = (&self.target.nodes()[index], self.attempt(index));
-        let deadline = self.envelope.deadline.within(MAX_PROBE_WAIT);
+        let mut deadline = self.envelope.deadline;
+        if !keeps_stragglers {
+            deadline = deadline.within(MAX_PROBE_WAIT);
+        }
         if let Some(attempts) = &self.attempts {
             attempts.stop_awaiting(index);
         }
@@ -560,7 +563,7 @@ impl InFlight {
                 grpc::detach(replies, node, attempt, deadline, None);
             }
         } else {
-            node.stream().detach(self.number(index), deadline, None);
+            node.stream().detach_probe(self.number(index), deadline);
         }
     }
 
@@ -642,6 +645,7 @@ impl InFlight {
             method: self.envelope.method,
             sent_at: self.state.sent_at(index),
             is_outrun: self.state.has_reply(),
+            is_probe: self.state.nodes()[index] == NodeState::Detached,
         }
     }
 }

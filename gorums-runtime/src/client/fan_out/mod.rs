@@ -227,8 +227,8 @@ impl<R> FanOut<R> {
     }
 
     /// Records the decision of a call whose remaining responses will still be read.
-    pub(crate) fn decide(&mut self) {
-        self.requests.decide();
+    pub(crate) fn decide(&mut self, cancel_rest: bool) {
+        self.requests.decide(!cancel_rest);
         self.scope.end_with_rest();
     }
 
@@ -236,13 +236,13 @@ impl<R> FanOut<R> {
     /// the current time.
     #[inline]
     pub(crate) fn detach(&mut self, decided_at: Option<Instant>) {
-        self.requests.decide();
+        self.requests.decide(true);
         self.requests.finish(true, decided_at);
     }
 
     /// Cancels the pending requests of a decided call.
     pub(crate) fn cancel_rest(&mut self) {
-        self.requests.decide();
+        self.requests.decide(false);
         self.requests.finish(false, None);
     }
 }

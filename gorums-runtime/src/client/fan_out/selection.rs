@@ -129,6 +129,7 @@ impl Selection {
             method,
             sent_at,
             is_outrun: true,
+            is_probe: false,
         });
     }
 
@@ -157,7 +158,9 @@ impl Selection {
         if !std::mem::take(&mut self.is_stale) && self.wake_at.is_none_or(|at| now < at) {
             return Vec::new();
         }
-        let is_closed = nodes.iter().all(|node| node.tasks().is_closed());
+        // The first quorum is contacted even so, for its errors.
+        let is_closed = nodes.iter().all(|node| node.tasks().is_closed())
+            && states.iter().any(|it| *it != NodeState::NotContacted);
         if !states.contains(&NodeState::NotContacted) || self.deadline.had_passed(now) || is_closed
         {
             self.wake_at = None;
@@ -240,7 +243,9 @@ impl Selection {
         } else {
             preferred.clone()
         };
-        if !quorum.is_empty() && !quorum.iter().any(|&index| view.is_demoted(index)) {
+        let has_demoted = |nodes: &[usize]| nodes.iter().any(|&index| view.is_demoted(index));
+        // A demoted member may hang while another node has recovered. Hedges find that out, or else probes.
+        if !(quorum.is_empty() || (has_demoted(&quorum) && self.thrifty.hedges())) {
             self.probes = self.due_probes(view, &preferred, &quorum);
         }
         [&self.probes[..], &quorum].concat()
@@ -314,7 +319,14 @@ impl Selection {
                 NodeState::Answered | NodeState::Streaming
             ) || !is_silent(index)
         };
-        let is_hung = |index: usize| view.states[index].is_pending() && is_silent(index);
+        let is_overdue = |index: usize| {
+            let Standing {
+                samples, latency, ..
+            } = view.standings[index];
+            samples == 0 || latency < 2 * last_chance.min_silence
+        };
+        let is_hung =
+            |index: usize| view.states[index].is_pending() && is_silent(index) && is_overdue(index);
         let (all, mut rest) = (0..view.nodes.len(), view.uncontacted());
         if all.clone().any(is_hung) && all.clone().any(is_alive) {
             return rest;

@@ -39,6 +39,13 @@ impl BlockingCall {
         poll()
     }
 
+    /// Runs `poll` for a call that the current handler does not wait for.
+    pub(crate) fn suspend<T>(poll: impl FnOnce() -> T) -> T {
+        let mut slot = None;
+        let _scope = ThreadScope::enter(&CURRENT, &mut slot);
+        poll()
+    }
+
     /// Returns the call whose handler is being polled, if that handler is blocking its stream.
     #[inline]
     pub(crate) fn current() -> Option<Self> {

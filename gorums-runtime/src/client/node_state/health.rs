@@ -101,6 +101,8 @@ pub(crate) struct Attempt {
     pub(crate) sent_at: Instant,
     /// Whether another node has replied to the same call.
     pub(crate) is_outrun: bool,
+    /// Whether it is a probe whose call has been decided.
+    pub(crate) is_probe: bool,
 }
 
 /// The scrutiny that a reply has passed.
@@ -227,12 +229,18 @@ impl Health {
         }
     }
 
-    /// Demotes the node for the unanswered `attempt`, unless it has answered another request since.
+    /// Demotes the node for the unanswered `attempt`, unless it has answered another request since, or
+    /// usually takes longer.
     ///
     /// Other methods are affected only if the node was outrun. A long poll times out on healthy nodes.
     pub(crate) fn record_silence(&self, attempt: Attempt) {
         let sent_at = attempt.sent_at;
         self.update(|details| {
+            // A hedge may start too late for a reply at the node's usual latency.
+            let usual = details.find(attempt.method).and_then(|it| it.fastest());
+            if usual.is_some_and(|usual| sent_at.elapsed() < usual) {
+                return;
+            }
             if attempt.is_outrun && self.replied_at.load(Ordering::Relaxed) <= self.offset(sent_at)
             {
                 details.demotion.begin(sent_at);
@@ -241,6 +249,15 @@ impl Health {
                 && method.replied_at <= Some(sent_at)
             {
                 method.demotion.begin(sent_at);
+            }
+        });
+    }
+
+    /// Records the age of a probe that expired unanswered, as a lower bound on the node's latency.
+    pub(super) fn record_expired_probe(&self, attempt: Attempt) {
+        self.update(|details| {
+            if let Some(method) = details.find(attempt.method) {
+                method.add_sample(attempt.sent_at.elapsed());
             }
         });
     }
@@ -399,8 +416,12 @@ impl MethodHealth {
                 .or(average)
                 .map_or(latency, |it| it.max(latency)),
         };
+        self.add_sample(sample);
+    }
+
+    fn add_sample(&mut self, latency: Duration) {
         self.latencies.rotate_right(1);
-        self.latencies[0] = Some(sample);
+        self.latencies[0] = Some(latency);
     }
 
     fn fastest(&self) -> Option<Duration> {

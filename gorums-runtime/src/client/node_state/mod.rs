@@ -105,6 +105,11 @@ impl NodeInfo {
 
     /// Records and reports the failure of a two-way request. Returns the status for its caller.
     pub(crate) fn fail_attempt(&self, attempt: Attempt, status: Status) -> Status {
+        // The runtime chose to send the probe and to end it, so the application has nothing to learn.
+        if attempt.is_probe && status.code() == Code::DeadlineExceeded {
+            self.health.record_expired_probe(attempt);
+            return status;
+        }
         self.health.record_failure(attempt, &status);
         self.report(attempt.sent_at, self.explain(status))
     }

@@ -278,6 +278,14 @@ impl NodeStream {
         }
     }
 
+    /// Turns the probe of a decided call into a straggler.
+    pub(crate) fn detach_probe(&self, number: CallNumber, deadline: Deadline) {
+        for driver in self.drivers() {
+            driver.state.lock().mark_probe(number);
+            driver.detach(number, deadline, None);
+        }
+    }
+
     /// Cancels a call at the node. Returns `true` if it was still unanswered.
     pub(crate) fn cancel(&self, number: CallNumber) -> bool {
         self.drivers().any(|driver| driver.cancel(number))

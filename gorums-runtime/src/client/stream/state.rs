@@ -135,6 +135,7 @@ impl Request {
                 method,
                 sent_at,
                 is_outrun: true,
+                is_probe: false,
             },
             stream: None,
             drain,
@@ -447,6 +448,13 @@ impl StreamState {
             self.cancel(oldest);
         }
         timer
+    }
+
+    /// Marks a request as the probe of a decided call.
+    pub(super) fn mark_probe(&mut self, number: CallNumber) {
+        if let Some(request) = self.requests.get_mut(&number) {
+            request.attempt.is_probe = true;
+        }
     }
 
     /// Cancels a call, and notifies the node if it supports cancellation. Returns the request if it

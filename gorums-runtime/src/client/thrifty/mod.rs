@@ -24,13 +24,15 @@ const DEFAULT_MAX_TOKENS: u32 = 10;
 /// contacts all remaining nodes as soon as the other requests have ended or are late.
 ///
 /// A node is *demoted* when it cannot be reached, a call times out on it, its replacement overtakes
-/// it, or its reply is rejected. All calls of a manager contribute to this. Thrifty calls avoid a
-/// demoted node until its next reply. They also avoid a node whose recent replies took longer than
-/// their timeout, or than a hedge would.
+/// it, or its reply is rejected. All calls of a manager contribute to this, but a timeout affects
+/// other methods only if another node answered that call. Thrifty calls avoid a demoted node until
+/// its next reply. They also avoid a node whose recent replies took longer than their timeout, or
+/// than a hedge would.
 ///
 /// At intervals of up to two seconds, a call sends such a node a *probe*: the same request, in
 /// addition to a full quorum. The call does not wait for it, so the first call after a timeout may
-/// use a more distant node. A probe can outlive its call by two seconds, even with `cancel_rest`.
+/// use a more distant node. An unanswered probe continues like a straggler, and for up to two
+/// seconds even with `cancel_rest`. Its expiry is not reported as an error.
 ///
 /// Otherwise, a thrifty call behaves like any other. A node that was not contacted counts as
 /// neither a reply nor a failure. Deadlines, interceptors and

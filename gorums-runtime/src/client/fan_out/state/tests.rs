@@ -53,6 +53,7 @@ impl Call<'_> {
     fn respond(&mut self, index: usize) {
         let node = &self.nodes[index];
         let attempt = Attempt {
+            is_probe: false,
             method: &READ,
             sent_at: self.state.sent_at(index),
             is_outrun: false,
