@@ -390,3 +390,25 @@ async fn call_to_removed_nodes_names_the_cause() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn earlier_slow_replies_do_not_protect_a_hung_node() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]);
+        let disk = cluster.client().await;
+        let scan = Job {
+            wait_ms: 1000,
+            ..EMPTY
+        };
+        let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS);
+        let patient = || disk.read(scan).with_timeout(10 * SECOND);
+        let first = patient().with_thrifty(&thrifty).majority();
+        first.await.expect("slow, but in time");
+        patient().all().await.expect("slow, but in time");
+        cluster.replica(0).delay = FOREVER;
+        let first = disk.read(EMPTY).with_thrifty(&thrifty).majority();
+        first.await.expect_err("it is not hedged");
+        read(&disk, &thrifty, 100).await;
+    })
+    .await;
+}

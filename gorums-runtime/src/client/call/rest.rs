@@ -37,6 +37,9 @@ use crate::util::{debug_fields, delayable};
 /// continue without further retries, unless the call has
 /// [`cancel_rest`](crate::QuorumCall::cancel_rest). Either takes effect when the background task next
 /// runs.
+///
+/// A handler that has blocked its stream for a second must [release](crate::Context::release) it before it
+/// polls the rest, even briefly. Its request to its own process would otherwise fail as a deadlock.
 pub struct Rest<R: Message + Default + 'static> {
     /// The responses that had arrived by the decision.
     ready: VecDeque<Response<R>>,

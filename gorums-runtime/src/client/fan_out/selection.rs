@@ -320,14 +320,16 @@ impl Selection {
             ) || !is_silent(index)
         };
         let is_overdue = |index: usize| {
-            let Standing {
-                samples, latency, ..
-            } = view.standings[index];
-            samples == 0 || latency < 2 * last_chance.min_silence
+            let standing = view.standings[index];
+            view.states[index].is_pending()
+                && (standing.samples == 0 || standing.latency < 2 * last_chance.min_silence)
         };
-        let is_hung =
-            |index: usize| view.states[index].is_pending() && is_silent(index) && is_overdue(index);
+        let is_hung = |index: usize| is_overdue(index) && is_silent(index);
         let (all, mut rest) = (0..view.nodes.len(), view.uncontacted());
+        if !all.clone().any(is_overdue) {
+            // The nodes usually take this long, so a hedge would only time out.
+            return Vec::new();
+        }
         if all.clone().any(is_hung) && all.clone().any(is_alive) {
             return rest;
         }

@@ -229,18 +229,12 @@ impl Health {
         }
     }
 
-    /// Demotes the node for the unanswered `attempt`, unless it has answered another request since, or
-    /// usually takes longer.
+    /// Demotes the node for the unanswered `attempt`, unless it has answered another request since.
     ///
     /// Other methods are affected only if the node was outrun. A long poll times out on healthy nodes.
     pub(crate) fn record_silence(&self, attempt: Attempt) {
         let sent_at = attempt.sent_at;
         self.update(|details| {
-            // A hedge may start too late for a reply at the node's usual latency.
-            let usual = details.find(attempt.method).and_then(|it| it.fastest());
-            if usual.is_some_and(|usual| sent_at.elapsed() < usual) {
-                return;
-            }
             if attempt.is_outrun && self.replied_at.load(Ordering::Relaxed) <= self.offset(sent_at)
             {
                 details.demotion.begin(sent_at);
@@ -257,7 +251,8 @@ impl Health {
     pub(super) fn record_expired_probe(&self, attempt: Attempt) {
         self.update(|details| {
             if let Some(method) = details.find(attempt.method) {
-                method.add_sample(attempt.sent_at.elapsed());
+                let known = method.fastest().unwrap_or_default();
+                method.add_sample(attempt.sent_at.elapsed().max(known));
             }
         });
     }
