@@ -162,7 +162,9 @@ async fn demoted_spare_is_restored_or_tried_when_another_node_hangs() {
             assert_eq!(probes, healthy_reads.min(1) as usize);
             cluster.replica(0).delay = FOREVER;
             let first = disk.read(EMPTY).with_thrifty(&thrifty).majority();
-            first.await.expect_err("it is not hedged");
+            // It is not hedged, so only the probe of a spare that is still demoted can save it.
+            assert_eq!(first.await.is_ok(), healthy_reads == 0);
+            sleep(SECOND).await;
             read(&disk, &thrifty, 100).await;
         }
     })
@@ -409,6 +411,24 @@ async fn earlier_slow_replies_do_not_protect_a_hung_node() {
         let first = disk.read(EMPTY).with_thrifty(&thrifty).majority();
         first.await.expect_err("it is not hedged");
         read(&disk, &thrifty, 100).await;
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn call_with_too_short_a_timeout_does_not_fail_the_next() {
+    on_both(async |transport| {
+        let plain = Thrifty::in_order(&Quorums::majority(IDS), IDS);
+        for thrifty in [plain.clone(), plain.hedge_after(200 * MS)] {
+            let cluster = Cluster::start(transport, [2, 4, 200]);
+            let (_manager, disk) = cluster.connect().await;
+            (0..3).for_each(|index| cluster.replica(index).delay = 100 * MS);
+            for timeout_ms in [250, 250, 50].repeat(20) {
+                let call = disk.read(EMPTY).with_timeout(timeout_ms * MS);
+                let result = call.with_thrifty(&thrifty).majority().await;
+                assert_eq!(result.is_ok(), timeout_ms == 250, "{result:?}");
+            }
+        }
     })
     .await;
 }

@@ -176,16 +176,19 @@ async fn other_calls_do_not_change_a_policys_percentile() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn budget_holds_if_all_nodes_take_most_of_the_timeout() {
+async fn hung_node_fails_no_call_after_all_nodes_were_slow() {
     on_both(async |transport| {
-        let cluster = Cluster::start(transport, [2; 5]);
-        let disk = cluster.client().await;
-        (0..5).for_each(|index| cluster.replica(index).delay = 300 * MS);
-        let thrifty = Thrifty::uniform(&Quorums::majority(ids::<5>())).hedge_after(10 * MS);
-        read_in_turn(&disk, &thrifty.hedge_budget(0.25, 2), 100).await;
-        let extra = cluster.take_request_counts().iter().sum::<usize>() - 300;
-        // The budget allows 27, and the first call borrows two.
-        assert!(extra <= 29, "{extra}");
+        for slow_calls in 21..30 {
+            let cluster = Cluster::start(transport, [2, 4, 6]);
+            let disk = cluster.client().await;
+            let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS).hedge_after(20 * MS);
+            (0..3).for_each(|index| cluster.replica(index).delay = 300 * MS);
+            read_in_turn(&disk, &thrifty, slow_calls).await;
+            sleep(60 * SECOND).await;
+            (1..3).for_each(|index| cluster.replica(index).delay = Duration::ZERO);
+            cluster.replica(0).delay = FOREVER;
+            read(&disk, &thrifty, 5).await;
+        }
     })
     .await;
 }

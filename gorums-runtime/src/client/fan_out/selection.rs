@@ -243,9 +243,9 @@ impl Selection {
         } else {
             preferred.clone()
         };
-        let has_demoted = |nodes: &[usize]| nodes.iter().any(|&index| view.is_demoted(index));
-        // A demoted member may hang while another node has recovered. Hedges find that out, or else probes.
-        if !(quorum.is_empty() || (has_demoted(&quorum) && self.thrifty.hedges())) {
+        // If no node is healthy, probes would bypass the hedging budget.
+        let is_outage = quorum.iter().all(|&index| view.is_demoted(index));
+        if !(quorum.is_empty() || (is_outage && self.thrifty.hedges())) {
             self.probes = self.due_probes(view, &preferred, &quorum);
         }
         [&self.probes[..], &quorum].concat()
@@ -253,8 +253,9 @@ impl Selection {
 
     /// Returns the nodes outside `quorum` whose standing may be out of date.
     fn due_probes(&self, view: &View<'_>, preferred: &[usize], quorum: &[usize]) -> Vec<usize> {
-        // Spare nodes can wait while hedges already add load.
-        let probes_spares = self.thrifty.budget().is_full();
+        // Spare nodes can wait while hedges already add load, or will replace a demoted member.
+        let will_hedge = self.thrifty.hedges() && quorum.iter().any(|&it| view.is_demoted(it));
+        let probes_spares = self.thrifty.budget().is_full() && !will_hedge;
         let is_measured = |index: usize| view.standings[index].samples >= MIN_SAMPLES;
         let measures = self.thrifty.ranks_by_latency() && quorum.iter().all(|&it| is_measured(it));
         let universe = self.thrifty.system().universe();
@@ -319,17 +320,8 @@ impl Selection {
                 NodeState::Answered | NodeState::Streaming
             ) || !is_silent(index)
         };
-        let is_overdue = |index: usize| {
-            let standing = view.standings[index];
-            view.states[index].is_pending()
-                && (standing.samples == 0 || standing.latency < 2 * last_chance.min_silence)
-        };
-        let is_hung = |index: usize| is_overdue(index) && is_silent(index);
+        let is_hung = |index: usize| view.states[index].is_pending() && is_silent(index);
         let (all, mut rest) = (0..view.nodes.len(), view.uncontacted());
-        if !all.clone().any(is_overdue) {
-            // The nodes usually take this long, so a hedge would only time out.
-            return Vec::new();
-        }
         if all.clone().any(is_hung) && all.clone().any(is_alive) {
             return rest;
         }

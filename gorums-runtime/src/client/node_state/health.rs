@@ -448,7 +448,9 @@ impl Demotion {
     }
 
     fn strike(&mut self, now: Instant) {
-        let interval = MIN_PROBE_INTERVAL.saturating_mul(2u32.saturating_pow(self.strikes));
+        // The first probe is due at once, because the call may have been at fault.
+        let factor = 2u32.saturating_pow(self.strikes) - 1;
+        let interval = MIN_PROBE_INTERVAL.saturating_mul(factor);
         self.next_probe_at = Some(now + interval.min(MAX_PROBE_INTERVAL));
         self.strikes = self.strikes.saturating_add(1);
     }
