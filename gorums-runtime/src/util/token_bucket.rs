@@ -2,15 +2,22 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::Mutex;
 
 /// A token bucket. Each call adds a fraction of a token, and each extra request takes one.
 ///
-/// All fields are in thousandths of a token.
+/// All amounts are in thousandths of a token.
 pub(crate) struct TokenBucket {
     /// Negative after a [`borrow`](Self::borrow).
     tokens: AtomicI64,
     per_call: i64,
     max_tokens: i64,
+    /// The time of the latest loan.
+    lent_at: Mutex<Option<Instant>>,
 }
 
 const TOKEN: i64 = 1000;
@@ -33,6 +40,7 @@ impl TokenBucket {
             // The cast saturates.
             per_call: (per_call * TOKEN as f64).round() as i64,
             max_tokens,
+            lent_at: Mutex::default(),
         }
     }
 
@@ -51,10 +59,18 @@ impl TokenBucket {
     }
 
     /// Takes `wanted` tokens even if the bucket has fewer. Returns `false`, and takes none, while an
-    /// earlier debt is unpaid.
-    pub(crate) fn borrow(&self, wanted: usize) -> bool {
+    /// earlier debt is unpaid and younger than `term`.
+    pub(crate) fn borrow(&self, wanted: usize, term: Duration) -> bool {
+        let mut lent_at = self.lent_at.lock();
+        if lent_at.is_some_and(|at| at.elapsed() >= term) {
+            self.forgive();
+        }
         let debt = |tokens| if tokens < 0 { 0 } else { amount(wanted) };
-        self.update(|tokens| tokens - debt(tokens)) >= 0
+        let is_granted = self.update(|tokens| tokens - debt(tokens)) >= 0;
+        if is_granted {
+            *lent_at = Some(Instant::now());
+        }
+        is_granted
     }
 
     /// Cancels the debt, if there is one.
@@ -88,6 +104,7 @@ impl Clone for TokenBucket {
     fn clone(&self) -> Self {
         Self {
             tokens: AtomicI64::new(self.max_tokens),
+            lent_at: Mutex::default(),
             ..*self
         }
     }
@@ -128,13 +145,15 @@ mod tests {
     }
 
     #[test]
-    fn debt_must_be_paid_before_the_next_loan() {
+    fn debt_must_be_paid_or_expire_before_the_next_loan() {
         let bucket = TokenBucket::new(1.0, 1);
-        assert!(bucket.borrow(3));
-        assert!(!bucket.borrow(1));
+        let borrow = |tokens| bucket.borrow(tokens, Duration::MAX);
+        assert!(borrow(3));
+        assert!(!borrow(1));
         bucket.refill();
-        assert_eq!((bucket.borrow(1), bucket.take(1)), (false, 0));
+        assert_eq!((borrow(1), bucket.take(1)), (false, 0));
         bucket.forgive();
-        assert!(bucket.borrow(1));
+        assert!(borrow(1));
+        assert!(bucket.borrow(1, Duration::ZERO));
     }
 }

@@ -192,3 +192,56 @@ async fn hung_node_fails_no_call_after_all_nodes_were_slow() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn old_outage_does_not_keep_a_quorum_of_one_from_hedging() {
+    on_both(async |transport| {
+        for (delay_ms, calls) in [(300, 21), (700, 13)] {
+            let cluster = Cluster::start(transport, [2, 4, 6]);
+            let disk = cluster.client().await;
+            let any = Quorums::at_least(1, IDS).expect("a system");
+            let thrifty = Thrifty::in_order(&any, IDS).hedge_after(20 * MS);
+            let read = async || disk.read(EMPTY).with_thrifty(&thrifty).first().await;
+            (0..3).for_each(|index| cluster.replica(index).delay = delay_ms * MS);
+            for _ in 0..calls {
+                assert_eq!(read().await.is_ok(), delay_ms == 300);
+            }
+            sleep(60 * SECOND).await;
+            (1..3).for_each(|index| cluster.replica(index).delay = Duration::ZERO);
+            cluster.replica(0).delay = FOREVER;
+            let results = join_all((0..5).map(|_| read())).await;
+            assert!(results.iter().all(Result::is_ok), "{results:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn short_timeout_does_not_send_a_quorum_of_one_far_away() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2, 200, 200]);
+        let (_manager, disk) = cluster.connect().await;
+        let any = Quorums::at_least(1, IDS).expect("a system");
+        let thrifty = Thrifty::in_order(&any, IDS).hedge_after(20 * MS);
+        (0..3).for_each(|index| cluster.replica(index).delay = 100 * MS);
+        for timeout_ms in [250, 250, 50].repeat(40) {
+            let call = disk.read(EMPTY).with_timeout(timeout_ms * MS);
+            let result = call.with_thrifty(&thrifty).first().await;
+            assert_eq!(result.is_ok(), timeout_ms == 250, "{result:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_that_the_last_hedge_overtakes_is_avoided() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2, 4, 300]);
+        let disk = cluster.client().await;
+        let thrifty = Thrifty::uniform(&Quorums::majority(IDS)).hedge_after(400 * MS);
+        read_in_turn(&disk, &thrifty, 20).await;
+        let latencies = read(&disk, &thrifty, 100).await;
+        assert!(latencies[90] < 10 * MS, "{latencies:?}");
+    })
+    .await;
+}

@@ -16,6 +16,9 @@ use crate::rpc::{Deadline, MethodDescriptor, NodeId};
 /// A ranked node is probed until it has this many samples, so that one slow reply does not displace it.
 const MIN_SAMPLES: usize = 2;
 
+/// The number of timeouts for which a finding that all nodes are slow holds back the last hedges of other calls.
+const OUTAGE_TIMEOUTS: u32 = 20;
+
 /// No wait is shorter than this. For the wait for tokens, that also avoids a busy loop.
 const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
 
@@ -209,11 +212,12 @@ impl Selection {
             });
             fastest.into_iter().map(latency).max()
         });
+        let max_delay = self.timeout.map_or(Duration::MAX, |it| it / 2);
         let is_slow = |(node, standing): (&Node, &Standing)| {
             let delay = self
                 .thrifty
                 .delay(node.id())
-                .map(|it| it.max(TIMER_RESOLUTION));
+                .map(|it| it.min(max_delay).max(TIMER_RESOLUTION));
             let lateness = delay.and_then(|delay| standing.latency.checked_sub(delay));
             let is_overtaken =
                 lateness.is_some_and(|late| quorum_latency.is_some_and(|it| late > it));
@@ -243,9 +247,7 @@ impl Selection {
         } else {
             preferred.clone()
         };
-        // If no node is healthy, probes would bypass the hedging budget.
-        let is_outage = quorum.iter().all(|&index| view.is_demoted(index));
-        if !(quorum.is_empty() || (is_outage && self.thrifty.hedges())) {
+        if !quorum.is_empty() {
             self.probes = self.due_probes(view, &preferred, &quorum);
         }
         [&self.probes[..], &quorum].concat()
@@ -256,6 +258,8 @@ impl Selection {
         // Spare nodes can wait while hedges already add load, or will replace a demoted member.
         let will_hedge = self.thrifty.hedges() && quorum.iter().any(|&it| view.is_demoted(it));
         let probes_spares = self.thrifty.budget().is_full() && !will_hedge;
+        // If no node is healthy, repeated probes would bypass the hedging budget.
+        let is_outage = will_hedge && quorum.iter().all(|&it| view.is_demoted(it));
         let is_measured = |index: usize| view.standings[index].samples >= MIN_SAMPLES;
         let measures = self.thrifty.ranks_by_latency() && quorum.iter().all(|&it| is_measured(it));
         let universe = self.thrifty.system().universe();
@@ -265,6 +269,7 @@ impl Selection {
                 || (view.is_demoted(index) && probes_spares)
                 || (!is_measured(index) && measures);
             is_wanted
+                && (!is_outage || view.standings[index].awaits_first_probe)
                 && !quorum.contains(&index)
                 && universe.position(&node.id()).is_some()
                 && node.health().take_probe(self.method, view.now)
@@ -325,10 +330,13 @@ impl Selection {
         if all.clone().any(is_hung) && all.clone().any(is_alive) {
             return rest;
         }
-        // Leave out the nodes that have failed since the last reply of any node.
+        // Leave out the nodes that have failed recently, and since the last reply of any node.
+        let term = self.timeout.unwrap_or_default();
+        let term = term.saturating_mul(OUTAGE_TIMEOUTS);
         let replied_at = view.standings.iter().filter_map(|it| it.replied_at).max();
-        rest.retain(|&index| view.standings[index].demoted_at <= replied_at);
-        if !self.thrifty.budget().borrow(rest.len()) {
+        let has_failed = |at| Some(at) > replied_at && now - at < term;
+        rest.retain(|&index| !view.standings[index].demoted_at.is_some_and(has_failed));
+        if !self.thrifty.budget().borrow(rest.len(), term) {
             rest.clear();
         }
         rest

@@ -87,6 +87,8 @@ struct Demotion {
 pub(crate) struct Standing {
     /// The start of the latest failed request, if the node is demoted.
     pub(crate) demoted_at: Option<Instant>,
+    /// Whether the node was demoted once since its last accepted reply, and not probed.
+    pub(crate) awaits_first_probe: bool,
     pub(crate) replied_at: Option<Instant>,
     /// The number of recent replies.
     pub(crate) samples: usize,
@@ -277,10 +279,11 @@ impl Health {
     /// Returns the node's standing for `method`, and keeps track of that method from now on.
     pub(crate) fn standing(&self, method: &MethodDescriptor) -> Standing {
         self.update(|details| {
-            let demoted_at = details.demotion.failed_at;
+            let (demoted_at, strikes) = (details.demotion.failed_at, details.demotion.strikes);
             let method = details.track(method);
             Standing {
                 demoted_at: demoted_at.max(method.demotion.failed_at),
+                awaits_first_probe: strikes.max(method.demotion.strikes) == 1,
                 replied_at: method.replied_at,
                 samples: method.latencies.iter().flatten().count(),
                 latency: method

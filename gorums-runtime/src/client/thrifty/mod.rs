@@ -29,10 +29,13 @@ const DEFAULT_MAX_TOKENS: u32 = 10;
 /// its next reply. They also avoid a node whose recent replies took longer than their timeout, or
 /// than a hedge would.
 ///
-/// At intervals of up to two seconds, a call sends such a node a *probe*: the same request, in
-/// addition to a full quorum. The call does not wait for it, so the first call after a timeout may
-/// use a more distant node. An unanswered probe continues like a straggler, and for up to two
-/// seconds even with `cancel_rest`. Its expiry is not reported as an error.
+/// At once, and then at intervals of up to two seconds, a call sends such a node a *probe*: the same
+/// request, in addition to a full quorum. While all nodes are demoted, hedged calls send only the
+/// first. The call does not wait for a probe, so calls may use more distant nodes until one is
+/// answered. If those cannot reply within the timeout, leave them out of the quorum system.
+///
+/// An unanswered probe continues like a straggler, and for up to two seconds even with
+/// `cancel_rest`. Its expiry is not reported as an error.
 ///
 /// Otherwise, a thrifty call behaves like any other. A node that was not contacted counts as
 /// neither a reply nor a failure. Deadlines, interceptors and
@@ -174,14 +177,19 @@ impl Thrifty {
     /// Each call adds `share` tokens, up to `max_tokens`. Replacing a slow node takes one token,
     /// and is skipped if there is none. The defaults are 0.1 and 10.
     ///
-    /// With the defaults, hedging adds at most one request per ten calls when all nodes are slow at
+    /// With the defaults, hedging adds about one request per ten calls when all nodes are slow at
     /// once, instead of one per call. This follows gRPC's retry throttling (gRFC A6). Replacing a
-    /// failed node does not take a token, nor does replacing a demoted node with a healthy one.
+    /// failed node does not take a token, nor does replacing a demoted node with a healthy one. The
+    /// bound is therefore not strict if latencies vary, or exceed half of the timeout.
     ///
     /// After half of its timeout, a call also contacts the remaining nodes without tokens, if a node
-    /// has fallen silent while others reply. If no node replies, one call at a time may borrow the
-    /// tokens to find out whether all are slow. A single hung node therefore fails no call, provided
-    /// that a reply takes less than half of the timeout, or a quarter for a quorum of one.
+    /// has fallen silent while others reply. If no node replies, one call may borrow the tokens to
+    /// find out whether all are slow. The next can do so once the debt is paid, a node has replied
+    /// within the hedging delay, or twenty timeouts have passed.
+    ///
+    /// A single hung node therefore fails no call, provided that a reply takes less than half of the
+    /// timeout. With a quorum of one, it must take less than a quarter, and a call can still fail
+    /// within twenty timeouts after all nodes were slow.
     ///
     /// # Panics
     ///
