@@ -245,3 +245,31 @@ async fn node_that_the_last_hedge_overtakes_is_avoided() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn hedge_that_starts_too_late_does_not_hide_its_node() {
+    on_both(async |transport| {
+        for (needed, share) in [(2, 0.1), (2, 2.0), (1, 0.1), (1, 2.0)] {
+            let cluster = Cluster::start(transport, [2, 4, 6]);
+            let disk = cluster.client().await;
+            let system = Quorums::at_least(needed, IDS).expect("a system");
+            let thrifty = Thrifty::in_order(&system, IDS).hedge_after(150 * MS);
+            let thrifty = thrifty.hedge_budget(share, 10);
+            let read = async || {
+                let call = disk.read(EMPTY).with_thrifty(&thrifty);
+                call.quorum_of(&system).await.is_ok()
+            };
+            (0..3).for_each(|index| cluster.replica(index).delay = FOREVER);
+            for _ in 0..5 {
+                assert!(!read().await);
+            }
+            (1..3).for_each(|index| cluster.replica(index).delay = 400 * MS);
+            let mut successes = Vec::new();
+            for _ in 0..40 {
+                successes.push(read().await);
+            }
+            assert!(!successes[10..].contains(&false), "{successes:?}");
+        }
+    })
+    .await;
+}

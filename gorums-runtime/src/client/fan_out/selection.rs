@@ -255,11 +255,15 @@ impl Selection {
 
     /// Returns the nodes outside `quorum` whose standing may be out of date.
     fn due_probes(&self, view: &View<'_>, preferred: &[usize], quorum: &[usize]) -> Vec<usize> {
-        // Spare nodes can wait while hedges already add load, or will replace a demoted member.
-        let will_hedge = self.thrifty.hedges() && quorum.iter().any(|&it| view.is_demoted(it));
-        let probes_spares = self.thrifty.budget().is_full() && !will_hedge;
+        let budget = self.thrifty.budget();
+        // Spare nodes can wait while hedges already add load, unless the call relies on a node that may hang.
+        let probes_spares = budget.is_full() || quorum.iter().any(|&it| view.is_demoted(it));
         // If no node is healthy, repeated probes would bypass the hedging budget.
-        let is_outage = will_hedge && quorum.iter().all(|&it| view.is_demoted(it));
+        let is_outage = self.thrifty.hedges() && quorum.iter().all(|&it| view.is_demoted(it));
+        let is_affordable = |index: usize| {
+            let is_free = view.standings[index].awaits_first_probe && preferred.contains(&index);
+            !is_outage || is_free || budget.take(1) == 1
+        };
         let is_measured = |index: usize| view.standings[index].samples >= MIN_SAMPLES;
         let measures = self.thrifty.ranks_by_latency() && quorum.iter().all(|&it| is_measured(it));
         let universe = self.thrifty.system().universe();
@@ -269,10 +273,10 @@ impl Selection {
                 || (view.is_demoted(index) && probes_spares)
                 || (!is_measured(index) && measures);
             is_wanted
-                && (!is_outage || view.standings[index].awaits_first_probe)
                 && !quorum.contains(&index)
                 && universe.position(&node.id()).is_some()
                 && node.health().take_probe(self.method, view.now)
+                && is_affordable(index)
         };
         (0..view.nodes.len()).filter(is_due).collect()
     }
@@ -422,8 +426,8 @@ impl View<'_> {
         self.is_demoted(index) || self.is_slow[index]
     }
 
-    /// Returns the cost of contacting a node with this `rank`. Demoted nodes take turns, so that a hung
-    /// one cannot hide one that has recovered. Those that failed in the same call keep their ranks.
+    /// Returns the cost of contacting a node with this `rank`. Demoted nodes take turns, in the order in
+    /// which their failed requests were sent.
     fn contact_cost(&self, index: usize, rank: u64) -> u64 {
         match self.standings[index].demoted_at {
             Some(at) => {

@@ -29,10 +29,13 @@ const DEFAULT_MAX_TOKENS: u32 = 10;
 /// its next reply. They also avoid a node whose recent replies took longer than their timeout, or
 /// than a hedge would.
 ///
-/// At once, and then at intervals of up to two seconds, a call sends such a node a *probe*: the same
-/// request, in addition to a full quorum. While all nodes are demoted, hedged calls send only the
-/// first. The call does not wait for a probe, so calls may use more distant nodes until one is
-/// answered. If those cannot reply within the timeout, leave them out of the quorum system.
+/// A call sends a *probe* to an avoided node that it would otherwise have picked: the same request,
+/// in addition to a full quorum. Demoted spare nodes get probes too, if the hedging budget is full
+/// or the quorum has a demoted member. A node's first probe is due at once, and further ones at
+/// intervals of up to two seconds. While all nodes are demoted, those take a hedging token.
+///
+/// The call does not wait for a probe, so calls may use more distant nodes until one is answered.
+/// Leave nodes that cannot reply within the timeout out of the quorum system.
 ///
 /// An unanswered probe continues like a straggler, and for up to two seconds even with
 /// `cancel_rest`. Its expiry is not reported as an error.
@@ -189,7 +192,7 @@ impl Thrifty {
     ///
     /// A single hung node therefore fails no call, provided that a reply takes less than half of the
     /// timeout. With a quorum of one, it must take less than a quarter, and a call can still fail
-    /// within twenty timeouts after all nodes were slow.
+    /// within twenty timeouts of an earlier loan, whether another node hung or all were slow.
     ///
     /// # Panics
     ///
