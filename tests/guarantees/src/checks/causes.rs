@@ -67,6 +67,7 @@ impl Checker<'_> {
     /// client does not reconnect in time.
     fn is_left_behind(&self, error: &NodeError) -> bool {
         self.scenario.has(Feature::LegacyProtocol)
+            && self.scenario.has(Feature::ConnectionAgeing)
             && error
                 .status()
                 .message()
@@ -101,9 +102,11 @@ impl Checker<'_> {
         };
         let expires = |expiry| self.expires_unhandled(id, call, node, expiry);
 
+        // A rejection is sent on arrival.
+        let rejected = call.started..=self.after(call.ended(), 2 * MAX_TRANSIT);
         let is_left_behind = self.history.reports.iter().any(|report| {
             (report.process, report.error.node_id()) == (call.process, node)
-                && report.time >= call.started
+                && rejected.contains(&report.time)
                 && self.is_left_behind(&report.error)
         });
         // Once a later call has reached the node, no later event can explain the loss.
