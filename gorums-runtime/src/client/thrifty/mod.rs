@@ -32,7 +32,8 @@ const DEFAULT_MAX_TOKENS: u32 = 10;
 /// A call sends a *probe* to an avoided node that it would otherwise have picked: the same request,
 /// in addition to a full quorum. Demoted spare nodes get probes too, if the hedging budget is full
 /// or the quorum has a demoted member. A node's first probe is due at once, and further ones at
-/// intervals of up to two seconds. While all nodes are demoted, those take a hedging token.
+/// intervals of up to two seconds. While a hedged call's whole quorum is demoted, a probe takes a
+/// token and is skipped without one, except the first probe of a preferred node.
 ///
 /// The call does not wait for a probe, so calls may use more distant nodes until one is answered.
 /// Leave nodes that cannot reply within the timeout out of the quorum system.
