@@ -202,8 +202,7 @@ impl Checker<'_> {
             let mut causes = self.causes(call, node, until);
             Exception::NodeRemoved.waives(Graceful, causes.any(|it| it == Cause::NodeRemoval))
         };
-        (is_reported && has_timed_out)
-            || is_removed()
+        (is_reported && (has_timed_out || is_removed()))
             || Exception::SenderGone.waives(Graceful, !exit.is_graceful)
             || Exception::ReverseCall.waives(Graceful, call.is_reverse)
             || Exception::NotAwaited
