@@ -77,7 +77,7 @@
 //! | [`quorum`] | building, combining, parsing and checking quorum systems |
 //! | [`calls`] | the types behind a call: futures, handles, aggregations |
 //! | [`errors`] | error types |
-//! | [`server`] | routers, limits, bound and running servers |
+//! | [`server`] | routers, limits, a semaphore for overload, bound and running servers |
 //! | [`telemetry`] | the spans and events of calls |
 //! | [`testing`] | in-memory replicas, and results for mocks to return |
 //!

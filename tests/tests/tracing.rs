@@ -664,14 +664,13 @@ async fn short_handlers_are_not_reported_despite_a_long_queue() {
     let calls: Vec<_> = (0..20)
         .map(|number| {
             let call = node.call(wish(number, Wish::Cancelled));
-            tokio::spawn(
-                call.timeout(Duration::from_millis(500 * number))
-                    .into_future(),
-            )
+            // With deadlines, the replica would skip requests as overload, and the others would run for longer.
+            let patience = Duration::from_millis(500 * number);
+            tokio::spawn(tokio::time::timeout(patience, call))
         })
         .collect();
     for call in calls {
-        call.await.expect("no panic").expect_err("its deadline");
+        call.await.expect("no panic").expect_err("it is dropped");
     }
     let events = recorder.events().into_iter();
     let kept = events.filter(|event| event.name == "handler_keeps_turn");

@@ -19,7 +19,7 @@ pub use crate::metrics::Metrics;
 pub use crate::quorum::{Quorums, ReadWrite, Share};
 #[cfg(feature = "health")]
 pub use crate::server::Health;
-pub use crate::server::{Groups, Router, StreamLimits, recommended_server};
+pub use crate::server::{Groups, Router, Semaphore, StreamLimits, recommended_server};
 pub use crate::testing::{self, replies};
 pub use crate::tonic;
 pub use crate::tonic::codec::CompressionEncoding;

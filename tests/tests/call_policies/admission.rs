@@ -1,107 +1,44 @@
 //! Admission control under overload, and under conditions that only resemble overload.
+//!
+//! The handlers queue for a plain mutex, which the replica's own overload rule cannot see.
 
-use futures::future::{join_all, try_join_all};
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::codegen::Caller;
 use gorums_runtime::errors::QuorumCallErrorKind;
-use gorums_runtime::{AggregateCall, NodeId, Thrifty, Transport};
+use gorums_runtime::{AggregateCall, CallOptions, NodeId, Thrifty, Transport};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::generated::disk::disk_gorums::methods::Read;
-use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::sleep;
 use tonic::{Code, Status};
 
 use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT};
-
-const JOB: Job = Job {
-    disk_ms: 5,
-    ..EMPTY
+use crate::load::{
+    CAPACITY, JOB, PEAKS, assert_survives_peak, concurrent, offer, ordered, results, single_node,
+    spawn,
 };
-/// The number of jobs that a replica completes per second.
-const CAPACITY: f64 = 200.0;
 
-type Call = JoinHandle<Result<(), Code>>;
-
-fn spawn<T, E: Into<Status>>(call: impl Future<Output = Result<T, E>> + Send + 'static) -> Call {
-    tokio::spawn(async { call.await.map(drop).map_err(|error| error.into().code()) })
+fn limited(transport: Transport) -> Cluster {
+    Cluster::start(transport, [10; 3]).with_admission_control()
 }
-
-fn ordered(disk: &DiskConfiguration) -> Call {
-    spawn(disk.write(JOB).majority().into_future())
-}
-
-fn concurrent(disk: &DiskConfiguration) -> Call {
-    spawn(disk.read(JOB).majority().into_future())
-}
-
-fn single_node(disk: &DiskConfiguration) -> Call {
-    spawn(disk.node(IDS[0]).expect("a node").get(JOB).send())
-}
-
-/// Starts calls for `seconds`, with Poisson arrivals at `load` times the capacity.
-async fn offer(
-    clients: &[DiskConfiguration],
-    load: f64,
-    seconds: u32,
-    call: impl Fn(&DiskConfiguration) -> Call,
-) -> Vec<Call> {
-    let mut rng = fastrand::Rng::with_seed(seconds.into());
-    let (mut at, mut calls) = (Instant::now(), Vec::new());
-    let end = at + seconds * SECOND;
-    while at < end {
-        sleep_until(at).await;
-        calls.push(call(&clients[rng.usize(..clients.len())]));
-        at += SECOND.mul_f64(-rng.f64().ln() / (load * CAPACITY));
-    }
-    calls
-}
-
-/// Returns the number of successful calls, and the codes of the others.
-async fn results(calls: Vec<Call>) -> (f64, Vec<Code>) {
-    let results = try_join_all(calls).await.expect("no panic");
-    let errors: Vec<_> = results.iter().filter_map(|result| result.err()).collect();
-    ((results.len() - errors.len()) as f64, errors)
-}
-
-async fn assert_survives_peak(
-    transport: Transport,
-    clients: usize,
-    load: f64,
-    call: fn(&DiskConfiguration) -> Call,
-) {
-    let case = format!("{transport:?}, {clients} clients, load {load}");
-    let cluster = Cluster::start(transport, [10; 3]).with_admission_control();
-    let clients = join_all((0..clients).map(|_| cluster.client())).await;
-    let before = offer(&clients, 0.8, 2, call).await;
-    let peak = offer(&clients, load, 10, call).await;
-    offer(&clients, 0.8, 1, call).await;
-    let after = offer(&clients, 0.8, 2, call).await;
-    assert_eq!(results(before).await.1, [], "{case}");
-    let goodput = results(peak).await.0 / 10.0 / CAPACITY;
-    assert_eq!(results(after).await.1, [], "{case}");
-    assert!(goodput >= 0.9, "{case}: {goodput}");
-}
-
-const PEAKS: [(usize, f64); 4] = [(1, 1.2), (1, 2.0), (20, 1.2), (20, 2.0)];
 
 #[tokio::test(start_paused = true)]
 async fn ordered_calls_keep_their_goodput_and_recover_in_a_second() {
     for (clients, load) in PEAKS {
-        assert_survives_peak(Transport::NodeStream, clients, load, ordered).await;
+        assert_survives_peak(limited(Transport::NodeStream), clients, load, ordered).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn concurrent_calls_keep_their_goodput_and_recover_in_a_second() {
     for (clients, load) in PEAKS {
-        assert_survives_peak(Transport::NodeStream, clients, load, concurrent).await;
+        assert_survives_peak(limited(Transport::NodeStream), clients, load, concurrent).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn node_calls_over_grpc_keep_their_goodput_and_recover_in_a_second() {
-    assert_survives_peak(Transport::Grpc, 1, 2.0, single_node).await;
+    assert_survives_peak(limited(Transport::Grpc), 1, 2.0, single_node).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -197,6 +134,21 @@ async fn goodput_holds_when_the_quorum_needs_more_than_the_fast_majority() {
         let read = AggregateCall::<Read>::per_node(&caller, JOB, per_node);
         spawn(read.with_timeout(TIMEOUT).threshold(5).into_future())
     };
+    offer(&clients, 2.0, 2, call).await;
     let goodput = results(offer(&clients, 2.0, 5, call).await).await.0 / 5.0 / CAPACITY;
-    assert!(goodput >= 0.8, "{goodput}");
+    assert!(goodput >= 0.9, "{goodput}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn overloaded_group_does_not_limit_another() {
+    let cluster = limited(Transport::NodeStream);
+    let client = cluster.client().await;
+    let group = |group| [client.with_options(CallOptions::inherit().group(group))];
+    let (busy, idle) = (group(1), group(2));
+    let hit = |disk: &DiskConfiguration| spawn(disk.read(EMPTY).majority().start());
+    offer(&busy, 2.0, 2, concurrent).await;
+    let (misses, hits) = tokio::join!(offer(&busy, 2.0, 6, concurrent), offer(&idle, 2.0, 6, hit));
+    assert_eq!(results(hits).await.1, []);
+    let goodput = results(misses).await.0 / 6.0 / CAPACITY;
+    assert!(goodput >= 0.9, "{goodput}");
 }

@@ -9,7 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures::channel::mpsc;
-use gorums_runtime::server::Router;
+use futures::future::Either;
+use gorums_runtime::server::{Router, Semaphore};
 use gorums_runtime::testing::Link;
 use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, NodeId, Server, Transport};
 use tests::generated::disk::Job;
@@ -43,6 +44,10 @@ pub(crate) struct State {
     /// The arrival time and remaining timeout of each request.
     pub(crate) requests: Vec<(Instant, Option<Duration>)>,
     pub(crate) cancelled: usize,
+    /// The number of one-way messages that were handled without an error.
+    pub(crate) notes: usize,
+    /// Replaces the plain mutex in front of the disk.
+    pub(crate) semaphore: Option<Semaphore>,
 }
 
 #[derive(Clone, Default)]
@@ -68,7 +73,11 @@ impl Replica {
             sleep(delay).await;
         }
         if job.disk_ms > 0 {
-            let _disk = self.disk.lock().await;
+            let semaphore = self.state().semaphore.clone();
+            let _disk = match semaphore {
+                Some(semaphore) => Either::Left(semaphore.acquire(ctx).await?),
+                None => Either::Right(self.disk.lock().await),
+            };
             sleep(job.disk_ms * MS).await;
         }
         self.state().cancelled += usize::from(ctx.is_cancelled());
@@ -89,6 +98,11 @@ impl DiskReplica for Replica {
         self.run(ctx, job).await
     }
 
+    async fn note(&self, ctx: &Context, job: Job) {
+        let result = self.run(ctx, job).await;
+        self.state().notes += usize::from(result.is_ok());
+    }
+
     async fn get(&self, ctx: &Context, job: Job) -> Result<Job, Status> {
         self.run(ctx, job).await
     }
@@ -104,6 +118,14 @@ pub(crate) struct Cluster<const N: usize = 3> {
 
 impl<const N: usize> Cluster<N> {
     pub(crate) fn start(transport: Transport, round_trips_ms: [u32; N]) -> Self {
+        Self::start_with(transport, round_trips_ms, None)
+    }
+
+    pub(crate) fn start_with(
+        transport: Transport,
+        round_trips_ms: [u32; N],
+        handler_timeout: Option<Duration>,
+    ) -> Self {
         fastrand::seed(1);
         let replicas = from_fn(|_| Replica::default());
         let dials = Arc::new(from_fn(|_| AtomicUsize::new(0)));
@@ -111,7 +133,11 @@ impl<const N: usize> Cluster<N> {
         let (mut listeners, mut servers) = (Vec::new(), Vec::new());
         for replica in &replicas {
             let (listener, incoming) = mpsc::unbounded();
-            let router = Router::new().add_replica(DiskReplicaServer::new(replica.clone()));
+            let mut service = DiskReplicaServer::new(replica.clone());
+            if let Some(timeout) = handler_timeout {
+                service = service.timeout(timeout);
+            }
+            let router = Router::new().add_replica(service);
             listeners.push(listener);
             servers.push(tokio::spawn(async {
                 let served = Server::new(router).serve_connections(incoming, pending());
@@ -141,6 +167,11 @@ impl<const N: usize> Cluster<N> {
 
     pub(crate) fn with_admission_control(self) -> Self {
         self.configured(ManagerBuilder::admission_control)
+    }
+
+    pub(crate) fn with_semaphores(self) -> Self {
+        (0..N).for_each(|index| self.replica(index).semaphore = Some(Semaphore::new(1)));
+        self
     }
 
     /// Changes the options of later clients.

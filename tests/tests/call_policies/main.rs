@@ -1,11 +1,14 @@
-//! Admission control, hedging, retries, node health and stragglers, on a simulated clock.
+//! Overload, hedging, retries, node health and stragglers, on a simulated clock.
 
 mod admission;
 mod budgets;
 mod cluster;
 mod health;
+mod healthy;
 mod hedging;
+mod load;
 mod observers;
+mod overload;
 mod quorums;
 mod rest;
 mod retries;

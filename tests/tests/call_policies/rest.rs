@@ -140,6 +140,8 @@ impl DiskReplica for Coordinator {
         Ok(job)
     }
 
+    async fn note(&self, _: &Context, _: Job) {}
+
     async fn get(&self, _: &Context, job: Job) -> Result<Job, Status> {
         Ok(job)
     }

@@ -1,182 +1,127 @@
 //! An adaptive concurrency limit, as a state machine without locks or timers.
 //!
-//! Each finished call yields a *load*: its queueing delay divided by the target delay. As in CoDel,
-//! only a standing queue counts as overload, so one call with a load below 1 clears the suspicion.
-//! Under overload, the limit is divided by the load, which by Little's law restores the target.
-//! Otherwise, it grows like a TCP congestion window, and is lifted once it no longer sheds calls.
+//! A growing queue has a signature: answers get late, and then they turn into timeouts. Only that sequence starts a limit.
+//! A dead quorum or a pause lacks the late answers, a slow method lacks the timeouts, and a method that always has both is
+//! never healthy in between. Latencies are shares of each call's own timeout.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::rpc::NodeId;
+/// The latency towards which a limit steers the answers.
+const TARGET_LATENCY: f64 = 0.5;
+/// An answer is late if it is closer to the timeout than to the usual latency, or if it is beyond this.
+const MAX_TIMELY_LATENCY: f64 = 0.9;
+/// The weight of an answer in the usual latency.
+const USUAL_LATENCY_WEIGHT: f64 = 1.0 / 64.0;
+/// After a timeout, late answers count again only after this many answers in a row.
+const HEALTHY_RUN_CALLS: u32 = 16;
+/// The growth of the limit per round trip at the target. It evens out the shares of the clients.
+const INCREASE_CALLS: f64 = 0.25;
+/// The number of timeouts for which a limit lasts if it is not needed, or does not help.
+const LEASE_TIMEOUTS: u32 = 10;
+/// The number of timeouts after which a limit ends in any case, so that a mistaken one cannot stay.
+const MAX_LIFETIME_TIMEOUTS: u32 = 64;
 
-/// The target delay as a multiple of the baseline latency. Random arrivals at 80 % utilization
-/// rarely queue for this many service times.
-const TARGET_BASELINES: u32 = 20;
-const MIN_TARGET: Duration = Duration::from_millis(250);
-const MAX_TARGET: Duration = Duration::from_secs(1);
-/// The share of its timeout, net of the baseline, that a call may spend in queues.
-const TARGET_TIMEOUT_SHARE: f64 = 0.4;
-
-/// The number of consecutive slow calls that indicates a standing queue.
-const MIN_SLOW_CALLS: u32 = 3;
-/// Below this load, the limit doubles with each round trip.
-const SLOW_START_LOAD: f64 = 0.25;
-/// The growth of the limit per round trip otherwise. It is small because all clients add it.
-const INCREASE_CALLS: f64 = 0.5;
-/// The load that a decrease aims for.
-const DECREASE_TO_LOAD: f64 = 0.85;
-/// If calls succeed but stay slow after this many decreases, the delay is not caused by queueing.
-const MAX_FUTILE_DECREASES: u32 = 5;
-/// The time without shedding after which the limit is lifted.
-const LIFT_AFTER: Duration = Duration::from_secs(2);
-/// One call per interval is admitted over the limit, so that hung calls cannot block it forever.
-const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The limit on concurrent calls of one method to one destination.
+/// The limit on concurrent calls of one class.
 #[derive(Debug, Default)]
 pub(super) struct Limiter {
     in_flight: u32,
+    /// A moving average of the answers without a limit.
+    usual_latency: f64,
+    /// The recent late answers minus the timely ones, weighted by their distance from the threshold.
+    lateness: f64,
+    /// The recent timeouts minus the answers.
+    timeouts: u32,
+    /// The answers that are still missing from a healthy run.
+    until_healthy: u32,
     /// `None` unless the destination is overloaded.
     limit: Option<Limit>,
-    /// The lowest latency of the calls that each node completed. With a single baseline, failing
-    /// over to a distant replica would look like queueing.
-    baselines: BTreeMap<NodeId, Duration>,
-    /// The start and length of the current run of slow calls.
-    slow_calls: Option<(Instant, u32)>,
-    futile_decreases: u32,
 }
 
 #[derive(Debug)]
 struct Limit {
     calls: f64,
-    decreased_at: Instant,
-    admitted_at: Instant,
-    /// The last time that the limit was decreased or shed a call.
-    needed_at: Instant,
+    /// The timeout of the call that started the limit.
+    timeout: Duration,
+    started_at: Instant,
+    renewed_at: Instant,
 }
 
-/// The circumstances in which a call was admitted.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Ticket {
-    started_at: Instant,
-    timeout: Option<Duration>,
-    /// The number of calls in flight, including this one.
-    in_flight: u32,
+impl Limit {
+    fn has_ended(&self, now: Instant) -> bool {
+        now - self.renewed_at > self.timeout.saturating_mul(LEASE_TIMEOUTS)
+            || now - self.started_at > self.timeout.saturating_mul(MAX_LIFETIME_TIMEOUTS)
+    }
+
+    /// Changes the limit by `calls`. A decrease starts from the calls in flight, because the rest of the limit is unused.
+    fn adjust(&mut self, calls: f64, in_flight: u32) {
+        if calls < 0.0 {
+            self.calls = self.calls.min(f64::from(in_flight + 2));
+        }
+        self.calls = (self.calls + calls).max(1.0);
+    }
 }
 
 impl Limiter {
-    /// Admits a call, or returns `None` if it must be shed.
-    pub(super) fn acquire(&mut self, now: Instant, timeout: Option<Duration>) -> Option<Ticket> {
-        if self.in_flight == 0 {
-            self.lift_if_unneeded(now);
-        }
-        if let Some(limit) = &mut self.limit {
-            let is_full = f64::from(self.in_flight + 1) > limit.calls;
-            if is_full && now < limit.admitted_at + PROBE_INTERVAL {
-                limit.needed_at = now;
-                return None;
+    /// Counts a call as in flight, or returns `false` if it must be shed.
+    pub(super) fn acquire(&mut self, now: Instant) -> bool {
+        self.limit.take_if(|limit| limit.has_ended(now));
+        if let Some(limit) = &mut self.limit
+            && f64::from(self.in_flight + 1) > limit.calls
+        {
+            // If answers are slow even one at a time, this client's calls are not the cause.
+            if limit.calls >= 2.0 {
+                limit.renewed_at = now;
             }
-            limit.admitted_at = now;
+            return false;
         }
         self.in_flight += 1;
-        Some(Ticket {
-            started_at: now,
-            timeout,
-            in_flight: self.in_flight,
-        })
+        true
     }
 
-    /// Ends a call. `completed_by` is the node whose reply completed it, or `None` if it failed or
-    /// was cancelled, in which case its duration is only a lower bound on the latency.
-    pub(super) fn release(&mut self, ticket: Ticket, now: Instant, completed_by: Option<NodeId>) {
+    /// Ends a call that was decided by replies or errors, after this share of its timeout.
+    pub(super) fn record_answer(&mut self, latency: f64) {
         self.in_flight -= 1;
-        let latency = now.saturating_duration_since(ticket.started_at);
-        let baseline = match completed_by {
-            Some(node) => {
-                let baseline = self.baselines.entry(node).or_insert(latency);
-                *baseline = latency.min(*baseline);
-                *baseline
+        self.timeouts = self.timeouts.saturating_sub(1);
+        self.until_healthy = self.until_healthy.saturating_sub(1);
+        let excess = latency - self.usual_latency.midpoint(1.0).min(MAX_TIMELY_LATENCY);
+        if excess < 0.0 || self.until_healthy == 0 {
+            let max = f64::from(self.in_flight) * TARGET_LATENCY;
+            self.lateness = (self.lateness + excess).clamp(0.0, max);
+        }
+        match &mut self.limit {
+            // By Little's law, a round trip of such answers scales the limit to the target.
+            Some(limit) => {
+                let change = 1.0 - latency / TARGET_LATENCY + INCREASE_CALLS / limit.calls;
+                limit.adjust(change, self.in_flight);
             }
-            None => self.baselines.values().copied().max().unwrap_or_default(),
-        };
-        let target = self.target(baseline, ticket.timeout);
-        // A call says nothing about the current limit if it started before the last decrease, or
-        // if its timeout was too short even for idle nodes.
-        let is_stale = |limit: &Limit| ticket.started_at < limit.decreased_at;
-        if target.is_zero() || self.limit.as_ref().is_some_and(is_stale) {
-            return;
-        }
-        let load = latency.saturating_sub(baseline).div_duration_f64(target);
-        if load > 1.0 {
-            if completed_by.is_none() {
-                self.futile_decreases = 0;
-            }
-            let (since, calls) = self.slow_calls.get_or_insert((now, 0));
-            *calls += 1;
-            if *calls >= MIN_SLOW_CALLS && now.saturating_duration_since(*since) >= target / 4 {
-                self.decrease(ticket, now, load);
-            }
-        } else if completed_by.is_some() {
-            self.increase(ticket, now, load);
+            None => self.usual_latency += (latency - self.usual_latency) * USUAL_LATENCY_WEIGHT,
         }
     }
 
-    /// Returns the queueing delay that a call tolerates.
-    fn target(&self, baseline: Duration, timeout: Option<Duration>) -> Duration {
-        let lowest = self.baselines.values().copied().min().unwrap_or_default();
-        let target = (lowest * TARGET_BASELINES)
-            .clamp(MIN_TARGET, MAX_TARGET)
-            .max(lowest);
-        timeout.map_or(target, |timeout| {
-            target.min(
-                timeout
-                    .saturating_sub(baseline)
-                    .mul_f64(TARGET_TIMEOUT_SHARE),
-            )
-        })
+    /// Ends a call that reached its deadline.
+    pub(super) fn record_timeout(&mut self, timeout: Duration, now: Instant) {
+        self.in_flight -= 1;
+        self.timeouts = (self.timeouts + 1).min(self.in_flight + 2);
+        self.until_healthy = HEALTHY_RUN_CALLS;
+        if let Some(limit) = &mut self.limit {
+            limit.adjust(-1.0, self.in_flight);
+        } else if self.lateness > 0.0 && self.timeouts >= 2 && 2 * self.timeouts >= self.in_flight {
+            self.lateness = 0.0;
+            // The nodes may still work on the calls that timed out. One call at a time finds out when they are done.
+            self.limit = Some(Limit {
+                calls: 1.0,
+                timeout,
+                started_at: now,
+                renewed_at: now,
+            });
+        }
     }
 
-    fn decrease(&mut self, ticket: Ticket, now: Instant, load: f64) {
-        self.slow_calls = None;
-        self.futile_decreases += 1;
-        if self.futile_decreases > MAX_FUTILE_DECREASES {
-            self.baselines.clear();
-            return;
-        }
-        let calls = self.limit.as_ref().map_or(f64::MAX, |limit| limit.calls);
-        // The limit is fractional, so it may be up to one call higher than the number in flight.
-        let calls = calls.min(f64::from(ticket.in_flight + 1));
-        self.limit = Some(Limit {
-            calls: (calls * DECREASE_TO_LOAD / load).max(1.0),
-            decreased_at: now,
-            admitted_at: now,
-            needed_at: now,
-        });
-    }
-
-    fn increase(&mut self, ticket: Ticket, now: Instant, load: f64) {
-        self.slow_calls = None;
-        self.futile_decreases = 0;
-        let Some(limit) = &mut self.limit else {
-            return;
-        };
-        if load >= SLOW_START_LOAD {
-            limit.calls += INCREASE_CALLS / limit.calls;
-            return;
-        }
-        // A fast call justifies only the concurrency that would bring its load up to 1.
-        if limit.calls < f64::from(ticket.in_flight) / SLOW_START_LOAD {
-            limit.calls = limit.calls.max(ticket.in_flight.into()) + 1.0;
-        }
-        self.lift_if_unneeded(now);
-    }
-
-    fn lift_if_unneeded(&mut self, now: Instant) {
-        self.limit
-            .take_if(|limit| now.saturating_duration_since(limit.needed_at) >= LIFT_AFTER);
+    /// Ends a call that says nothing about the nodes.
+    pub(super) fn release(&mut self) {
+        self.in_flight -= 1;
     }
 }
 
@@ -184,44 +129,50 @@ impl Limiter {
 mod tests {
     use super::*;
 
-    const MS: Duration = Duration::from_millis(1);
-    const NODE: Option<NodeId> = Some(NodeId::new(1));
+    const TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// Offers a call every 10 ms for `seconds`, each taking `latency`. Returns the number shed.
-    fn offer(limiter: &mut Limiter, now: &mut Instant, seconds: u32, latency: Duration) -> u32 {
-        let (mut running, mut shed) = (Vec::<Ticket>::new(), 0);
-        let end = *now + seconds * 1000 * MS;
-        while *now < end || !running.is_empty() {
-            *now += 10 * MS;
-            for ticket in running.extract_if(.., |ticket| ticket.started_at + latency <= *now) {
-                limiter.release(ticket, *now, NODE);
-            }
-            if *now < end {
-                match limiter.acquire(*now, None) {
-                    Some(ticket) => running.push(ticket),
-                    None => shed += 1,
-                }
-            }
+    /// Returns a limiter whose ten calls in flight have timed out, after answers with these latencies.
+    fn timed_out(latencies: impl IntoIterator<Item = f64>, now: Instant) -> Limiter {
+        let mut limiter = Limiter::default();
+        assert!((0..10).all(|_| limiter.acquire(now)));
+        for latency in latencies {
+            assert!(limiter.acquire(now));
+            limiter.record_answer(latency);
         }
-        shed
+        (0..10).for_each(|_| limiter.record_timeout(TIMEOUT, now));
+        limiter
+    }
+
+    fn rising() -> impl Iterator<Item = f64> {
+        (0..100).map(|percent| f64::from(percent) / 100.0)
     }
 
     #[test]
-    fn lasting_latency_change_becomes_the_baseline() {
-        let (mut limiter, mut now) = (Limiter::default(), Instant::now());
-        assert_eq!(offer(&mut limiter, &mut now, 1, 10 * MS), 0);
-        assert!(offer(&mut limiter, &mut now, 15, 400 * MS) > 0);
-        assert_eq!(offer(&mut limiter, &mut now, 5, 400 * MS), 0);
-        assert!(limiter.limit.is_none());
+    fn only_timeouts_after_rising_latencies_start_a_limit() {
+        let now = Instant::now();
+        assert!(timed_out(rising(), now).limit.is_some());
+        assert!(timed_out([], now).limit.is_none());
+        assert!(timed_out([0.1; 1000], now).limit.is_none());
+        assert!(timed_out([0.7; 1000], now).limit.is_none());
     }
 
     #[test]
-    fn hung_calls_do_not_block_the_limit() {
-        let (mut limiter, mut now) = (Limiter::default(), Instant::now());
-        assert!((0..100).all(|_| limiter.acquire(now, None).is_some()));
-        offer(&mut limiter, &mut now, 1, 10 * MS);
-        assert!(offer(&mut limiter, &mut now, 2, 1000 * MS) > 0);
-        offer(&mut limiter, &mut now, 2, 10 * MS);
-        assert_eq!(offer(&mut limiter, &mut now, 1, 10 * MS), 0);
+    fn limit_that_does_not_help_ends_after_its_lease() {
+        let now = Instant::now();
+        let mut limiter = timed_out(rising(), now);
+        assert!(limiter.acquire(now));
+        assert!((0..=LEASE_TIMEOUTS).all(|count| !limiter.acquire(now + TIMEOUT * count)));
+        assert!(limiter.acquire(now + TIMEOUT * (LEASE_TIMEOUTS + 1)));
+    }
+
+    #[test]
+    fn needed_limit_ends_after_its_lifetime() {
+        let now = Instant::now();
+        let mut limiter = timed_out(rising(), now);
+        assert!(limiter.acquire(now));
+        limiter.record_answer(0.0);
+        assert!(limiter.acquire(now) && limiter.acquire(now));
+        assert!((0..=MAX_LIFETIME_TIMEOUTS).all(|count| !limiter.acquire(now + TIMEOUT * count)));
+        assert!(limiter.acquire(now + TIMEOUT * (MAX_LIFETIME_TIMEOUTS + 1)));
     }
 }

@@ -4,12 +4,12 @@ mod limiter;
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use tokio::time::Instant;
 
-use self::limiter::{Limiter, Ticket};
-use crate::rpc::{ConfigurationId, Deadline, NodeId};
+use self::limiter::Limiter;
+use crate::rpc::{CallOutcome, ConfigurationId, NodeId};
 use crate::util::Mutex;
 
 /// Beyond this number of limiters, those without calls in flight are evicted.
@@ -21,17 +21,9 @@ pub(crate) struct Admission(Mutex<Limiters>);
 
 #[derive(Debug, Default)]
 struct Limiters {
-    by_class: HashMap<CallClass, Arc<Class>>,
+    by_class: HashMap<CallClass, Arc<Mutex<Limiter>>>,
     /// The number of limiters that survived the last eviction.
     retained: usize,
-}
-
-/// The state of one class of calls.
-#[derive(Debug, Default)]
-struct Class {
-    limiter: Mutex<Limiter>,
-    /// The number of replies that decided the latest successful call.
-    quorum_size: AtomicUsize,
 }
 
 /// The calls that share one limit, because their latencies are comparable.
@@ -39,6 +31,7 @@ struct Class {
 pub(crate) struct CallClass {
     pub(crate) method: &'static str,
     pub(crate) lane: Option<&'static str>,
+    pub(crate) group: Option<u64>,
     pub(crate) destination: Destination,
 }
 
@@ -48,39 +41,33 @@ pub(crate) enum Destination {
     Node(NodeId),
 }
 
-/// An admitted call. It frees its capacity and reports its latency once it has enough replies, or else when it is dropped.
+/// An admitted call. It reports its outcome and frees its capacity when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Permit {
-    class: Arc<Class>,
-    /// `None` once the capacity is freed.
-    ticket: Option<Ticket>,
-    replies: usize,
-    needed_replies: usize,
-    last_sender: Option<NodeId>,
+    limiter: Arc<Mutex<Limiter>>,
+    started_at: Instant,
+    timeout: Duration,
+    outcome: CallOutcome,
 }
 
 impl Admission {
     /// Admits a call, or returns `None` if it must be shed.
-    ///
-    /// Its latency is the time until it has as many replies as the previous call needed, and at most
-    /// `max_replies`.
     pub(crate) fn admit(
         &self,
         class: CallClass,
-        max_replies: usize,
         now: Instant,
-        deadline: Deadline,
+        timeout: Duration,
     ) -> Option<Box<Permit>> {
-        let class = self.0.lock().get(class);
-        let timeout = deadline.instant().map(|at| at - now);
-        let ticket = class.limiter.lock().acquire(now, timeout)?;
-        Some(Box::new(Permit {
-            needed_replies: class.quorum_size.load(Ordering::Relaxed).min(max_replies),
-            class,
-            ticket: Some(ticket),
-            replies: 0,
-            last_sender: None,
-        }))
+        let limiter = self.0.lock().get(class);
+        let is_admitted = limiter.lock().acquire(now);
+        is_admitted.then(|| {
+            Box::new(Permit {
+                limiter,
+                started_at: now,
+                timeout,
+                outcome: CallOutcome::Cancelled,
+            })
+        })
     }
 }
 
@@ -92,7 +79,7 @@ impl Clone for Admission {
 }
 
 impl Limiters {
-    fn get(&mut self, class: CallClass) -> Arc<Class> {
+    fn get(&mut self, class: CallClass) -> Arc<Mutex<Limiter>> {
         if self.by_class.len() > self.retained + MAX_IDLE_LIMITERS {
             self.by_class
                 .retain(|_, limiter| Arc::strong_count(limiter) > 1);
@@ -103,33 +90,30 @@ impl Limiters {
 }
 
 impl Permit {
-    pub(crate) fn record_reply(&mut self, node: NodeId) {
-        self.last_sender = Some(node);
-        self.replies += 1;
-        if self.replies >= self.needed_replies {
-            self.release(self.last_sender);
-        }
+    /// Records a reply. The caller of a response stream may drop it as soon as it has enough of them.
+    pub(crate) fn record_reply(&mut self) {
+        self.outcome = CallOutcome::Decided;
     }
 
-    /// Records that the call succeeded with the replies so far.
-    pub(crate) fn complete(&mut self) {
-        self.class
-            .quorum_size
-            .store(self.replies, Ordering::Relaxed);
-        self.release(self.last_sender);
-    }
-
-    fn release(&mut self, completed_by: Option<NodeId>) {
-        if let Some(ticket) = self.ticket.take() {
-            let mut limiter = self.class.limiter.lock();
-            limiter.release(ticket, Instant::now(), completed_by);
-        }
+    pub(crate) fn end(mut self, outcome: CallOutcome) {
+        self.outcome = outcome;
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        self.release(None);
+        use CallOutcome::{Answered, DeadlineExceeded, Decided, Failed, Incomplete};
+        let now = Instant::now();
+        let latency = (now - self.started_at).div_duration_f64(self.timeout);
+        let mut limiter = self.limiter.lock();
+        match self.outcome {
+            DeadlineExceeded => limiter.record_timeout(self.timeout, now),
+            // An answer beyond the timeout has waited for its caller, not for the nodes.
+            Decided | Answered | Incomplete | Failed if latency <= 1.0 => {
+                limiter.record_answer(latency)
+            }
+            _ => limiter.release(),
+        }
     }
 }
 
@@ -144,6 +128,7 @@ mod tests {
             limiters.get(CallClass {
                 method: "Read",
                 lane: None,
+                group: None,
                 destination: Destination::Node(NodeId::new(id)),
             })
         };

@@ -128,7 +128,7 @@ impl<R: Message + Default + 'static> FanOut<R> {
             return Err(self.requests.reject(index, rejection));
         }
         self.requests.accept(index, latency);
-        self.scope.record_reply(node);
+        self.scope.record_reply();
         Ok(reply)
     }
 

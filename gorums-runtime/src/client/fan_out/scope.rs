@@ -13,10 +13,10 @@ use crate::client::configuration::Configuration;
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
-use crate::client::options::{CallOptions, ClientCall};
+use crate::client::options::{CallOptions, ClientCall, GROUP};
 use crate::observe::telemetry::CallSpan;
 use crate::rpc::status::never_sent;
-use crate::rpc::{CallOutcome, Deadline, DeadlineTimer, Method, MethodDescriptor, NodeId};
+use crate::rpc::{CallOutcome, Deadline, DeadlineTimer, Method, MethodDescriptor};
 
 /// The deadline, parent cancellation, admission permit, span, interceptors and metrics of one call.
 ///
@@ -164,38 +164,34 @@ impl CallScope {
         kind: CallKind<'_>,
         options: &CallOptions,
     ) -> Result<(), Rejection> {
-        if options.never_shed || method.streams_requests() || method.streams_replies() {
+        let is_exempt = options.never_shed || method.streams_requests() || method.streams_replies();
+        // A call without a deadline cannot be late, so it neither shows overload nor suffers from it.
+        let Some(deadline) = self.deadline.instant().filter(|_| !is_exempt) else {
             return Ok(());
-        }
-        // The latency must not depend on a demoted node, or on the slowest one.
-        let (destination, max_replies) = match kind {
-            CallKind::Node(node) | CallKind::Unicast(node) => (Destination::Node(node.id()), 1),
-            CallKind::Quorum(nodes) if options.thrifty.is_some() => {
-                (Destination::Configuration(nodes.id()), 1)
-            }
+        };
+        let destination = match kind {
+            CallKind::Node(node) | CallKind::Unicast(node) => Destination::Node(node.id()),
             CallKind::Quorum(nodes) | CallKind::Responses(nodes) | CallKind::Multicast(nodes) => {
-                let demoted = nodes.nodes().filter(|node| node.health().is_demoted());
-                (
-                    Destination::Configuration(nodes.id()),
-                    nodes.size() - demoted.count().max(1),
-                )
+                Destination::Configuration(nodes.id())
             }
         };
+        let group = options.metadata.as_ref().and_then(|it| it.get(GROUP));
         let class = CallClass {
             method: method.path(),
             lane: options.lane(method),
+            group: group.and_then(|it| it.to_str().ok()?.parse().ok()),
             destination,
         };
-        let permit = admission.admit(class, max_replies, self.started_at, self.deadline);
+        let permit = admission.admit(class, self.started_at, deadline - self.started_at);
         self.permit = Some(permit.ok_or(Rejection::Overloaded)?);
         Ok(())
     }
 
     /// Reports a successful reply to admission control.
     #[inline]
-    pub(crate) fn record_reply(&mut self, node: NodeId) {
+    pub(crate) fn record_reply(&mut self) {
         if let Some(permit) = &mut self.permit {
-            permit.record_reply(node);
+            permit.record_reply();
         }
     }
 
@@ -236,10 +232,8 @@ impl CallScope {
     /// Reports the outcome of the call. Only the first report counts.
     #[inline]
     pub(crate) fn end(&mut self, outcome: CallOutcome) {
-        if let Some(mut permit) = self.permit.take()
-            && matches!(outcome, CallOutcome::Decided | CallOutcome::Answered)
-        {
-            permit.complete();
+        if let Some(permit) = self.permit.take() {
+            permit.end(outcome);
         }
         self.observer.end(outcome);
         self.span.end(outcome);

@@ -628,20 +628,19 @@ impl ManagerBuilder {
 
     /// Sheds calls when the nodes are overloaded, so that the remaining calls still succeed.
     ///
-    /// Without admission control, queues grow under overload until every call times out. With it,
-    /// the manager limits the number of concurrent calls, and adapts the limit to their latency. A
-    /// call over the limit is not sent to any node. It fails immediately with `ResourceExhausted`
-    /// (a quorum call with [`Overloaded`](crate::errors::QuorumCallErrorKind::Overloaded)), and
-    /// its `may_be_handled()` is `false`. Enable it on all clients of a cluster.
+    /// Use it for servers that do not protect themselves, such as those of Gorums for Go. A gorums-rs
+    /// server [skips late requests](crate::server::Semaphore) instead, which works in more cases.
     ///
-    /// There is no limit until calls persistently queue for longer than a target delay. The target
-    /// is 20 times the latency of idle nodes, clamped to between 250 ms and one second, but at most
-    /// 40 % of the time that the call's timeout leaves for queueing. Latency is measured until a
-    /// majority has replied, so a slow or dead minority does not cause shedding.
+    /// There is no limit until answers get late and then turn into timeouts. From then on, the manager
+    /// limits the number of concurrent calls, so that they take about half of their timeout. A call
+    /// over the limit is not sent to any node. It fails immediately with `ResourceExhausted` (a quorum
+    /// call with [`Overloaded`](crate::errors::QuorumCallErrorKind::Overloaded)), and its
+    /// `may_be_handled()` is `false`. Enable it on all clients of a cluster.
     ///
-    /// Each method has a separate limit for each lane and destination (a configuration or a single
-    /// node). The limit is at least one call. One-way and streaming calls are never shed. Exempt
-    /// long polls and heartbeats with [`CallOptions::never_shed`](crate::CallOptions::never_shed).
+    /// Each method has a separate limit for each lane, group and destination (a configuration or a
+    /// single node). The limit is at least one call. One-way calls, streaming calls and calls without
+    /// a deadline are never shed. Exempt others with
+    /// [`CallOptions::never_shed`](crate::CallOptions::never_shed).
     pub fn admission_control(mut self) -> Self {
         self.messages.admission = Some(Admission::default());
         self

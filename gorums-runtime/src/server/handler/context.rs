@@ -99,6 +99,7 @@ struct ContextState {
     /// The result of [`Context::caller`] on a named lane, looked up on first use.
     lane_caller: OnceLock<Option<Box<Node>>>,
     deadline: Deadline,
+    handler_timeout: OnceLock<Duration>,
     abandoned: CancelFlag,
     /// Present for calls on node streams.
     slot: Option<DispatchSlot>,
@@ -134,6 +135,7 @@ impl Context {
         let deadline = limit.map_or(deadline, |limit| deadline.within(limit));
         let mut state = ContextState::new(method, Arc::new(peer), deadline);
         state.requests = requests;
+        state.handler_timeout = limit.map(OnceLock::from).unwrap_or_default();
         state.timer.begin(meter, None);
         (Self::with(state), message)
     }
@@ -182,6 +184,22 @@ impl Context {
         });
     }
 
+    pub(crate) fn is_one_way(&self) -> bool {
+        self.state.one_way.get().is_some()
+    }
+
+    /// Records the handler timeout of a node stream call, which its deadline already includes.
+    pub(crate) fn set_handler_timeout(&self, timeout: Duration) {
+        self.state.handler_timeout.get_or_init(|| timeout);
+    }
+
+    /// Returns the deadline and the timeout that ends at it, if the caller has sent one.
+    pub(crate) fn time_limit(&self) -> Option<(Instant, Duration)> {
+        let (deadline, timeout) = (self.state.deadline.instant()?, self.state.timeout()?);
+        let limit = self.state.handler_timeout.get();
+        Some((deadline, limit.map_or(timeout, |limit| timeout.min(*limit))))
+    }
+
     /// Returns the timer that records the handler's duration.
     #[inline]
     pub(crate) fn timer(&self) -> &HandlerTimer {
@@ -197,6 +215,7 @@ impl Context {
         inner.metadata.take();
         inner.lane_caller.take();
         inner.one_way.take();
+        inner.handler_timeout.take();
         inner.abandoned = CancelFlag::default();
         inner.slot = Some(DispatchSlot::default());
         Some(self)
@@ -472,6 +491,7 @@ impl ContextState {
             metadata: OnceLock::new(),
             lane_caller: OnceLock::new(),
             deadline,
+            handler_timeout: OnceLock::new(),
             abandoned: CancelFlag::default(),
             slot: None,
             requests: None,

@@ -187,6 +187,7 @@ where
         let mut this = self.project();
         *this.encoder = Some(call.encoder);
         *this.limit = call.timeout.map(|time| {
+            call.context.set_handler_timeout(time);
             Box::new(TimeoutState {
                 time: HandlerTimeout::new(time),
                 context: call.context.clone(),

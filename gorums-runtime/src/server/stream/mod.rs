@@ -5,6 +5,7 @@ mod dispatch;
 mod head_of_line;
 mod keepalive;
 mod ordering;
+mod overload;
 mod response_body;
 mod scheduler;
 mod service;

@@ -14,6 +14,7 @@ use super::backlog::Backlog;
 use super::dispatch::{Call, HandlerSlot};
 use super::head_of_line::BlockingDetector;
 use super::ordering::OrderingGuard;
+use super::overload::BacklogOverload;
 use crate::client::nested::BlockingCall;
 use crate::observe::metrics::HandlerBurst;
 use crate::rpc::MethodDescriptor;
@@ -26,6 +27,7 @@ use crate::wire::{GrpcFrame, Queue};
 #[derive(Default)]
 pub(super) struct Scheduler {
     pub(super) backlog: Backlog,
+    pub(super) overload: BacklogOverload,
     /// The call in the dispatch slot. The next request waits until its handler returns or is released.
     current: Option<RunningHandler>,
     blocking: BlockingDetector,
@@ -172,6 +174,8 @@ impl Scheduler {
                 self.release(queue);
                 return Poll::Ready(Ok(()));
             }
+        } else {
+            self.overload.finish();
         }
         Poll::Pending
     }
@@ -273,6 +277,7 @@ impl Scheduler {
         }
         self.released.cancel(number);
         self.backlog.cancel(number);
+        self.overload.cancel(number);
     }
 
     /// Disconnects the contexts of all running handlers, and drops the backlog.

@@ -254,8 +254,17 @@ impl Session {
                 && let Some(queued) = scheduler.backlog.pop()
             {
                 let payload = Payload::whole(&queued.payload);
-                let meter = &self.methods.at(queued.request.method).meter;
+                let MethodEntry { method, meter, .. } = self.methods.at(queued.request.method);
                 meter.waited(&queued.timer);
+                if let Err(status) = scheduler.overload.admit(&queued.request, &self.peer) {
+                    meter.refuse(&status);
+                    self.fail(
+                        queued.request.number,
+                        MethodName::Descriptor(method),
+                        &status,
+                    )?;
+                    continue;
+                }
                 self.start(queued.request, payload, scheduler)?;
             } else if scheduler.is_done() {
                 return Poll::Ready(Ok(Pause::Done));

@@ -38,7 +38,8 @@ pub(crate) const LAYERS: [(&str, &[&str]); 10] = [
     (
         "server",
         &[
-            "limits", "peer", "request", "handler", "grpc", "stream", "service", "accept",
+            "limits", "peer", "request", "handler", "overload", "grpc", "stream", "service",
+            "accept",
         ],
     ),
     ("system", &[]),

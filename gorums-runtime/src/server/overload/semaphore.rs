@@ -1,0 +1,131 @@
+//! A semaphore that applies the overload rule to its queue.
+
+use std::sync::Arc;
+
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
+use tonic::Status;
+
+use super::rule::{OverloadRule, Turn, Waiter, expired};
+use crate::server::handler::Context;
+use crate::server::peer::RoundTrip;
+use crate::util::{Mutex, debug_fields};
+
+/// A fair semaphore for a resource that handlers share, such as a disk, which stays useful under overload.
+///
+/// With an ordinary semaphore or mutex, the queue grows under overload until every call times out, although the resource
+/// is busy all the time. This one skips the requests that would be late, so that the others succeed. It needs no tuning,
+/// and works on both transports.
+///
+/// ```
+/// use gorums_runtime::Context;
+/// use gorums_runtime::server::Semaphore;
+/// use gorums_runtime::tonic::Status;
+///
+/// async fn write(ctx: &Context, disk: &Semaphore) -> Result<(), Status> {
+///     let _permit = disk.acquire(ctx).await?;
+///     // Use the disk here.
+///     Ok(())
+/// }
+/// ```
+///
+/// Nothing is skipped until a request has missed its deadline by waiting. From then on, a request is skipped if half of
+/// its timeout is over and the rest is too short: less than the mean time for which permits are held, plus the round trip
+/// to its client, plus a tenth of its timeout. This ends when no request has been skipped for one timeout. One-way
+/// messages and requests without a deadline are never skipped.
+///
+/// Clones share the permits.
+#[derive(Clone)]
+pub struct Semaphore {
+    permits: Arc<tokio::sync::Semaphore>,
+    rule: Arc<Mutex<OverloadRule>>,
+}
+
+debug_fields!(Semaphore, |it| {
+    available_permits: it.permits.available_permits(),
+});
+
+/// A permit of a [`Semaphore`]. Dropping it admits the next request.
+///
+/// It borrows nothing, so it can move into a blocking task.
+#[must_use = "the permit is released when it is dropped"]
+pub struct SemaphorePermit {
+    rule: Arc<Mutex<OverloadRule>>,
+    turn: Turn,
+    _permit: OwnedSemaphorePermit,
+}
+
+debug_fields!(SemaphorePermit, |it| (it.turn));
+
+impl Semaphore {
+    /// Creates a semaphore that lets `permits` handlers use the resource at a time. A value of 0 counts as 1.
+    pub fn new(permits: usize) -> Self {
+        let permits = permits.clamp(1, tokio::sync::Semaphore::MAX_PERMITS);
+        Self {
+            permits: Arc::new(tokio::sync::Semaphore::new(permits)),
+            rule: Arc::default(),
+        }
+    }
+
+    /// Waits for a permit on behalf of the call that `context` describes. Permits are granted in the order of the requests
+    /// for them.
+    ///
+    /// Acquire the permit before the handler changes anything, and return the error to the caller.
+    ///
+    /// # Errors
+    ///
+    /// Fails with `ResourceExhausted` if the request is skipped. Fails with `DeadlineExceeded` or `Cancelled` if the call
+    /// [is cancelled](Context::is_cancelled) while it waits. It never fails for a one-way message.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future gives up its place in the queue.
+    pub async fn acquire(&self, context: &Context) -> Result<SemaphorePermit, Status> {
+        let queued_at = Instant::now();
+        if let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() {
+            return Ok(self.grant(permit, Turn::unconditional(queued_at)));
+        }
+        let waiter = context.time_limit().map(|(deadline, timeout)| Waiter {
+            queued_at,
+            deadline,
+            timeout,
+            round_trip: RoundTrip::of(context.extensions()),
+        });
+        let permit = tokio::select! {
+            biased;
+            () = context.cancelled(), if !context.is_one_way() => return Err(self.abandon(context, waiter)),
+            permit = Arc::clone(&self.permits).acquire_owned() => permit.expect("it is never closed"),
+        };
+        let turn = match waiter.filter(|_| !context.is_one_way()) {
+            Some(waiter) => self.rule.lock().admit(waiter, Instant::now())?,
+            None => Turn::unconditional(Instant::now()),
+        };
+        Ok(self.grant(permit, turn))
+    }
+
+    fn grant(&self, permit: OwnedSemaphorePermit, turn: Turn) -> SemaphorePermit {
+        SemaphorePermit {
+            rule: Arc::clone(&self.rule),
+            turn,
+            _permit: permit,
+        }
+    }
+
+    /// Records that a call was cancelled in the queue, and returns its status.
+    fn abandon(&self, context: &Context, waiter: Option<Waiter>) -> Status {
+        if let Some(waiter) = waiter {
+            self.rule.lock().abandon(waiter, Instant::now());
+        }
+        if context.is_abandoned() {
+            Status::cancelled("the call was cancelled while it was queued at the replica")
+        } else {
+            expired()
+        }
+    }
+}
+
+impl Drop for SemaphorePermit {
+    fn drop(&mut self) {
+        self.rule.lock().finish(self.turn, Instant::now());
+    }
+}
