@@ -103,6 +103,8 @@ pub(crate) enum RunEnd {
     Succeeded,
     Failed,
     Panicked,
+    /// The semaphore skipped the request.
+    Skipped,
     Cancelled,
 }
 

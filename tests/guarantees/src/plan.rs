@@ -118,6 +118,8 @@ pub(crate) enum Handlers {
     Prompt,
     /// Each may be slow, make a nested call, fail or panic.
     Random,
+    /// Each holds the disk of its replica for this long.
+    Busy(Duration),
     /// They run until the call is cancelled.
     UntilCancelled,
 }
@@ -226,6 +228,13 @@ impl Plan {
     pub(crate) fn shrink(&mut self) {
         (self.request_len, self.reply_len) = (8, 8);
         self.handlers = Handlers::Prompt;
+    }
+
+    /// Makes the call part of a load peak, in which each handler needs the disk for `service_time`.
+    pub(crate) fn join_peak(&mut self, service_time: Duration) {
+        self.shrink();
+        self.handlers = Handlers::Busy(service_time);
+        self.timeout = Some(16 * service_time);
     }
 
     /// Makes the handlers wait for cancellation, if the call can be cancelled.

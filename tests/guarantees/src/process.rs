@@ -24,7 +24,7 @@ use crate::network::{ALIAS, ALIAS_NAME, Host};
 use crate::plan::GROUPS;
 use crate::proto::sim_gorums::SimReplicaServer;
 use crate::quorum::Quorum;
-use crate::replica::Replica;
+use crate::replica::{Disk, Replica};
 use crate::scenario::{Feature, log_uniform};
 use crate::tls;
 use crate::world::World;
@@ -357,6 +357,7 @@ impl Setup<'_> {
             process: self.id,
             host: self.host,
             group,
+            disk: Disk::new(self.world),
         };
         let mut service = if self.world.has(Feature::Groups) {
             let groups = Groups::<Replica>::new();

@@ -2,7 +2,9 @@
 
 use std::panic::resume_unwind;
 use std::sync::Arc;
+use std::time::Duration;
 
+use gorums_runtime::server::Semaphore;
 use gorums_runtime::tonic::{Code, Status, Streaming};
 use gorums_runtime::{Context, NodeId, ReplySink};
 use tokio::time::sleep;
@@ -25,6 +27,32 @@ pub(crate) struct Replica {
     pub(crate) process: usize,
     pub(crate) host: Host,
     pub(crate) group: Option<u64>,
+    pub(crate) disk: Disk,
+}
+
+/// A resource that a replica's handlers use one at a time.
+pub(crate) enum Disk {
+    Semaphore(Semaphore),
+    Mutex(tokio::sync::Mutex<()>),
+}
+
+impl Disk {
+    pub(crate) fn new(world: &World) -> Self {
+        if world.has(Feature::Semaphore) {
+            Self::Semaphore(Semaphore::new(1))
+        } else {
+            Self::Mutex(tokio::sync::Mutex::default())
+        }
+    }
+
+    async fn hold(&self, ctx: &Context, time: Duration) -> Result<(), Status> {
+        let _guard = match self {
+            Self::Semaphore(semaphore) => (Some(semaphore.acquire(ctx).await?), None),
+            Self::Mutex(mutex) => (None, Some(mutex.lock().await)),
+        };
+        sleep(time).await;
+        Ok(())
+    }
 }
 
 impl Replica {
@@ -128,6 +156,7 @@ impl Handler<'_> {
             self.ctx.release();
         }
         self.delay().await;
+        self.use_disk().await?;
         if !self.is_nested && self.sometimes(Feature::NestedCalls, 6) {
             self.ctx.release();
             self.nested_call().await;
@@ -159,6 +188,38 @@ impl Handler<'_> {
         }
     }
 
+    async fn use_disk(&self) -> Result<(), Status> {
+        let world = &self.replica.world;
+        let time = match self.plan.handlers {
+            Handlers::Busy(time) => time,
+            _ if self.sometimes(Feature::Semaphore, 2) => world.duration(100),
+            _ => return Ok(()),
+        };
+        if world
+            .scenario
+            .sometimes(Feature::ReleasingHandlers, 2, &mut world.rng())
+        {
+            self.ctx.release();
+        }
+        let result = self.replica.disk.hold(self.ctx, time).await;
+        result.inspect_err(|status| {
+            let is_skipped = status.code() == Code::ResourceExhausted;
+            let has_cause =
+                self.ctx.is_cancelled() || (is_skipped && self.ctx.remaining().is_some());
+            if self.plan.kind.is_one_way() || !has_cause {
+                let run = self.run;
+                world.violation(format!(
+                    "no cause: the semaphore failed run {run} with {status}"
+                ));
+            }
+            self.record(if is_skipped {
+                RunEnd::Skipped
+            } else {
+                RunEnd::Cancelled
+            });
+        })
+    }
+
     async fn nested_call(&self) {
         let world = &self.replica.world;
         if let Some(process) = world.process(self.replica.host)
@@ -179,7 +240,7 @@ impl Handler<'_> {
 
     fn sometimes(&self, feature: Feature, n: u32) -> bool {
         let world = &self.replica.world;
-        self.plan.handlers != Handlers::Prompt
+        !matches!(self.plan.handlers, Handlers::Prompt | Handlers::Busy(_))
             && world.scenario.sometimes(feature, n, &mut world.rng())
     }
 

@@ -107,6 +107,10 @@ features! {
     RetryBudget: 25,
     /// Quorum functions also run after each failure.
     ObservedFailures: 30,
+    /// Once, calls with one timeout arrive faster than the replicas' disks serve them, so that the overload rule acts.
+    Overload: 20,
+    /// Handlers queue for their disk at the runtime's semaphore, instead of at a plain mutex.
+    Semaphore: 40,
 }
 
 impl Feature {

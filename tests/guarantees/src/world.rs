@@ -24,6 +24,18 @@ use crate::plan::{Plan, lanes};
 use crate::process::Process;
 use crate::scenario::{Feature, Mode, Scenario};
 
+/// The length of a load peak, in service times.
+const PEAK_STEPS: u32 = 50;
+
+/// The kind of calls that one step starts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Load {
+    Normal,
+    Flood,
+    /// Calls whose handlers need the disk for this long.
+    Peak(Duration),
+}
+
 pub(crate) struct World {
     pub(crate) scenario: Scenario,
     pub(crate) delays: Delays,
@@ -85,6 +97,7 @@ impl World {
         let steps_per_fault = rng.u32(2..10);
         let steps = rng.u32(5..40);
         let flood_step = rng.u32(..steps);
+        let peak_step = self.rng().u32(..steps);
         for step in 0..steps {
             if rng.u32(..steps_per_fault) == 0 {
                 faults.spawn(faults::inject(Arc::clone(self)));
@@ -93,8 +106,12 @@ impl World {
             if step == 0 && rng.bool() {
                 sleep(self.duration(2000)).await;
             }
+            if step == peak_step && self.has(Feature::Overload) {
+                self.run_peak(&mut calls).await;
+            }
             let is_flood = step == flood_step && self.has(Feature::Floods);
-            if let Some(host @ Host::Client(_)) = self.start_calls(&mut calls, is_flood).await
+            let load = if is_flood { Load::Flood } else { Load::Normal };
+            if let Some(host @ Host::Client(_)) = self.start_calls(&mut calls, load).await
                 && self
                     .scenario
                     .sometimes(Feature::ShortLivedClients, 3, &mut rng)
@@ -108,26 +125,38 @@ impl World {
         self.expect("all calls end", calls.join_all()).await;
     }
 
+    /// Starts calls faster than the replicas' disks can serve them, for a few timeouts.
+    async fn run_peak(self: &Arc<Self>, calls: &mut JoinSet<CallEnd>) {
+        let service_time = Duration::from_millis(2) + self.duration(40);
+        for _ in 0..PEAK_STEPS {
+            self.start_calls(calls, Load::Peak(service_time)).await;
+            sleep(service_time).await;
+        }
+    }
+
     /// Starts some calls in one process, and returns its host.
     async fn start_calls(
         self: &Arc<Self>,
         calls: &mut JoinSet<CallEnd>,
-        is_flood: bool,
+        load: Load,
     ) -> Option<Host> {
         let mut rng = self.rng();
         let mut callers = self.running();
         callers.retain(|process| !self.restarting().contains(&process.host));
         callers.retain(|process| !Target::all(self, process).is_empty());
         let process = rng.choice(callers)?;
-        let is_burst = self.scenario.sometimes(Feature::Bursts, 8, &mut rng);
-        let count = if is_flood {
+        let is_burst =
+            load == Load::Normal && self.scenario.sometimes(Feature::Bursts, 8, &mut rng);
+        let count = if load == Load::Flood {
             rng.usize(NodeErrors::CAPACITY..3 * NodeErrors::CAPACITY)
         } else {
             rng.usize(1..=if is_burst { 80 } else { 4 })
         };
         for (target, mut plan) in (0..count).filter_map(|_| caller::draw(self, &process)) {
-            if is_flood {
-                plan.shrink();
+            match load {
+                Load::Normal => {}
+                Load::Flood => plan.shrink(),
+                Load::Peak(service_time) => plan.join_peak(service_time),
             }
             // The first poll sends the call, so calls are sent in the order of their ids.
             let mut call = caller::call(self, &process, target, plan, None);

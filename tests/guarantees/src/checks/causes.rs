@@ -8,6 +8,7 @@ use gorums_runtime::errors::NodeError;
 use gorums_runtime::tonic::Code;
 
 use super::Guarantee::{Ends, Graceful, NoSilentLoss, Order};
+use super::overload::is_skip;
 use super::{Checker, Exception, TIMER_SLACK};
 use crate::history::{Call, Cause, Exit, Run, RunEnd};
 use crate::network::{ALIAS, Host, MAX_TRANSIT};
@@ -15,12 +16,6 @@ use crate::plan::Kind;
 use crate::process::{MAX_BACKOFF, SMALL_MESSAGE_BYTES};
 use crate::replica::PLANNED_FAILURE;
 use crate::scenario::{Feature, Mode};
-
-/// The lowest target delay of admission control, for calls without a timeout.
-const MIN_TARGET_DELAY: Duration = Duration::from_millis(250);
-
-/// The number of slow calls that admission control must see before it sheds any.
-const MIN_SLOW_CALLS: usize = 3;
 
 impl Checker<'_> {
     pub(super) fn explains_error(&self, id: usize, call: &Call, error: &NodeError) -> bool {
@@ -39,6 +34,7 @@ impl Checker<'_> {
             PLANNED_FAILURE => return has_ended(RunEnd::Failed),
             Code::Internal => return has_ended(RunEnd::Panicked),
             Code::OutOfRange => return is_limited(self.exceeds_size_limit(call)),
+            Code::ResourceExhausted if is_skip(error) => return self.is_skipped(id, call, node),
             Code::ResourceExhausted => is_limited(true) || self.is_shed(id, call),
             Code::Unavailable => {
                 self.may_miss_handover(call, run.is_some())
@@ -114,6 +110,7 @@ impl Checker<'_> {
             || self.is_duplicate(call, node)
             || self.may_miss_handover(call, false)
             || Exception::AgedConnection.waives(Graceful, is_left_behind)
+            || self.is_skipped_straggler(id, call, node, overtaken_at)
             || Exception::Thrifty.waives(Graceful, plan.is_thrifty)
             || Exception::CancelledStraggler.waives(
                 Graceful,
@@ -176,7 +173,13 @@ impl Checker<'_> {
     }
 
     /// Returns whether `node_errors()` may have reported `code` for `node`, no earlier than `since`.
-    fn is_reported(&self, call: &Call, node: NodeId, code: Code, since: Duration) -> bool {
+    pub(super) fn is_reported(
+        &self,
+        call: &Call,
+        node: NodeId,
+        code: Code,
+        since: Duration,
+    ) -> bool {
         self.history.processes[call.process].missed_reports > 0
             || self.history.reports.iter().any(|report| {
                 (report.process, report.error.node_id()) == (call.process, node)
@@ -208,7 +211,7 @@ impl Checker<'_> {
     }
 
     /// Returns the earliest time at which `call` may expire.
-    fn deadline(&self, call: &Call) -> Option<Duration> {
+    pub(super) fn deadline(&self, call: &Call) -> Option<Duration> {
         let parent = call
             .parent
             .map(|run| &self.history.calls[self.history.runs[run].call]);
@@ -405,40 +408,6 @@ impl Checker<'_> {
             Graceful,
             (server_closes || is_refused_twice || follows_handover) && !has_started,
         ) || Exception::ReverseCall.waives(Graceful, server_closes && call.is_reverse)
-    }
-
-    /// Returns whether admission control may have rejected `call`. It does so for all nodes or none, and only while a similar
-    /// call is in flight, after several such calls were slow.
-    fn is_shed(&self, id: usize, call: &Call) -> bool {
-        let kind = call.plan.kind;
-        let is_rejected = |&node: &NodeId| call.failed_on(node) && self.run(id, node).is_none();
-        let may_be_shed = self.scenario.has(Feature::AdmissionControl)
-            && !(kind.is_one_way() || kind.streams_replies() || kind == Kind::Upload)
-            && call.nodes.iter().all(is_rejected);
-        let similar = || {
-            let calls = self.history.calls.iter().enumerate();
-            calls.filter_map(|(index, other)| {
-                let is_similar = index != id
-                    && other.started <= call.ended()
-                    && (other.process, other.plan.kind) == (call.process, kind)
-                    && (other.plan.lane == call.plan.lane || call.is_reverse)
-                    && other.nodes == call.nodes;
-                is_similar.then_some(other)
-            })
-        };
-        let is_slow = |other: &&Call| {
-            let timeout = self
-                .deadline(other)
-                .map(|at| at.saturating_sub(other.started));
-            let target = timeout.map_or(MIN_TARGET_DELAY, |it| MIN_TARGET_DELAY.min(it * 2 / 5));
-            other.started + target <= other.ended().min(call.ended())
-        };
-        Exception::Shedding.waives(
-            Ends,
-            may_be_shed
-                && similar().any(|other| other.ended() >= call.started)
-                && similar().filter(is_slow).count() >= MIN_SLOW_CALLS,
-        )
     }
 
     fn exit(&self, process: usize) -> Option<Exit> {

@@ -34,6 +34,7 @@ exceptions! {
     CancelledStraggler: "`cancel_rest`, or a deadline that passes after the decision",
     Limits: "A [limit](limits.md) is reached",
     Shedding: "`admission_control` under overload",
+    Skipping: "A replica is [overloaded](../gorums-runtime/guide/wide_area.md#overload)",
     SharedServer: "Two nodes lead to one server",
     ReverseCall: "Calls from a server to its clients",
     SenderGone: "The sender crashes, or closes or drops its manager",

@@ -2,6 +2,7 @@
 
 mod causes;
 mod exceptions;
+mod overload;
 
 pub(crate) use exceptions::{Exception, Guarantee};
 
