@@ -447,6 +447,14 @@ fn links_reports_each_system_as_text_and_json() {
 }
 
 #[test]
+fn links_serves_every_healthy_workload() {
+    let text = succeed(&["links", "healthy", "--systems", "streams"]);
+    let rows: Vec<_> = text.lines().filter(|line| line.contains(" ms")).collect();
+    assert_eq!(rows.len(), 8, "{text}");
+    assert!(rows.iter().all(|row| row.ends_with(" 1.00")), "{text}");
+}
+
+#[test]
 fn links_rejects_simulated_scenarios_over_tcp() {
     let error = fail(&["links", "restart", "--tcp"]);
     assert!(error.contains("omit --tcp"), "{error}");

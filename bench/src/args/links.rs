@@ -70,6 +70,8 @@ pub(crate) enum Scenario {
     Recovery,
     /// Successful calls against offered load
     Load,
+    /// Successful calls of workloads that only resemble overload
+    Healthy,
     /// One large message on a slow link
     Narrow,
     /// Failed calls during a rolling restart

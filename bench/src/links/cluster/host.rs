@@ -67,7 +67,7 @@ impl Host {
     fn serve_simulated(&mut self) {
         let incoming = self.port.listen();
         if self.setup.system.transport().is_some() {
-            let serving = gorums_server().serve_connections(incoming, pending());
+            let serving = gorums_server(self.setup).serve_connections(incoming, pending());
             self.tasks.spawn(serving.map(drop));
         } else {
             let serving = tonic_server(self.setup).serve_with_incoming(incoming);
@@ -78,7 +78,9 @@ impl Host {
     async fn serve_tcp(&mut self) -> Result<SocketAddr, Error> {
         let any_port = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         if self.setup.system.transport().is_some() {
-            let server = gorums_server().bind(&any_port.to_string()).await?;
+            let server = gorums_server(self.setup)
+                .bind(&any_port.to_string())
+                .await?;
             let address = server.address();
             self.tasks.spawn(server.serve().map(drop));
             Ok(address)

@@ -3,17 +3,22 @@
 use std::time::Duration;
 
 use gorums_runtime::Context;
+use gorums_runtime::server::Semaphore;
 use tokio::sync::Mutex;
 use tonic::{Request, Response, Status};
 
 use super::proto::plain_store_server::{PlainStore, PlainStoreServer};
 use super::proto::store_gorums::{StoreReplica, StoreReplicaServer};
 use super::proto::{Data, Work};
-use super::setup::Setup;
+use super::setup::{Setup, Tuning};
 use crate::args::links::System;
 
-pub(super) fn gorums_server() -> gorums_runtime::Server {
-    gorums_runtime::Server::new(StoreReplicaServer::new(Store::default()))
+pub(super) fn gorums_server(setup: Setup) -> gorums_runtime::Server {
+    let has_semaphore = setup.tuning != Some(Tuning::AdmissionControl);
+    gorums_runtime::Server::new(StoreReplicaServer::new(Store {
+        semaphore: has_semaphore.then(|| Semaphore::new(1)),
+        ..Store::default()
+    }))
 }
 
 pub(super) fn tonic_server(setup: Setup) -> tonic::transport::server::Router {
@@ -28,10 +33,23 @@ pub(super) fn tonic_server(setup: Setup) -> tonic::transport::server::Router {
 #[derive(Default)]
 struct Store {
     disk: Mutex<()>,
+    /// If present, the handlers of gorums-rs queue here instead of at the mutex.
+    semaphore: Option<Semaphore>,
 }
 
 impl Store {
+    async fn admit(&self, ctx: &Context, work: Work) -> Result<Data, Status> {
+        let _permit = match &self.semaphore {
+            Some(semaphore) if work.disk_ms > 0 => Some(semaphore.acquire(ctx).await?),
+            _ => None,
+        };
+        Ok(self.handle(work).await)
+    }
+
     async fn handle(&self, work: Work) -> Data {
+        if work.wait_ms > 0 {
+            tokio::time::sleep(Duration::from_millis(work.wait_ms.into())).await;
+        }
         if work.disk_ms > 0 {
             let _disk = self.disk.lock().await;
             tokio::time::sleep(Duration::from_millis(work.disk_ms.into())).await;
@@ -43,12 +61,12 @@ impl Store {
 }
 
 impl StoreReplica for Store {
-    async fn ordered(&self, _: &Context, work: Work) -> Result<Data, Status> {
-        Ok(self.handle(work).await)
+    async fn ordered(&self, ctx: &Context, work: Work) -> Result<Data, Status> {
+        self.admit(ctx, work).await
     }
 
-    async fn concurrent(&self, _: &Context, work: Work) -> Result<Data, Status> {
-        Ok(self.handle(work).await)
+    async fn concurrent(&self, ctx: &Context, work: Work) -> Result<Data, Status> {
+        self.admit(ctx, work).await
     }
 }
 

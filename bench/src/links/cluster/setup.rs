@@ -44,6 +44,7 @@ impl Network {
 pub(crate) enum Tuning {
     BulkLane,
     MaxLag(Duration),
+    /// The replicas then have no semaphore, like the servers that this option is for.
     AdmissionControl,
 }
 
@@ -52,7 +53,9 @@ impl fmt::Display for Tuning {
         match self {
             Self::BulkLane => f.write_str("a lane for the large calls"),
             Self::MaxLag(lag) => write!(f, "a max lag of {lag:?}"),
-            Self::AdmissionControl => f.write_str("admission control"),
+            Self::AdmissionControl => {
+                f.write_str("admission control in place of the replicas' semaphore")
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The scenarios: their links, their load and the quantity that each measures.
 
 mod failures;
+mod healthy;
 mod overload;
 mod plan;
 mod traffic;
@@ -20,6 +21,7 @@ pub(super) fn plan(scenario: Scenario) -> Plan {
         Scenario::Restart => failures::restart(),
         Scenario::Overload => overload::overload(),
         Scenario::Recovery => overload::recovery(),
+        Scenario::Healthy => healthy::healthy(),
         Scenario::Load => overload::load(),
     }
 }

@@ -104,9 +104,9 @@ struct Callers {
 }
 
 impl Callers {
-    fn all() -> [Self; 4] {
-        [(1, true), (1, false), (20, true), (20, false)]
-            .map(|(clients, ordered)| Self { clients, ordered })
+    fn all() -> impl Iterator<Item = Self> {
+        let methods = |clients| [true, false].map(|ordered| Self { clients, ordered });
+        [1, 20, 200].into_iter().flat_map(methods)
     }
 }
 
