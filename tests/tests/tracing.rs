@@ -664,13 +664,14 @@ async fn short_handlers_are_not_reported_despite_a_long_queue() {
     let calls: Vec<_> = (0..20)
         .map(|number| {
             let call = node.call(wish(number, Wish::Cancelled));
-            // With deadlines, the replica would skip requests as overload, and the others would run for longer.
-            let patience = Duration::from_millis(500 * number);
-            tokio::spawn(tokio::time::timeout(patience, call))
+            tokio::spawn(
+                call.timeout(Duration::from_millis(500 * number))
+                    .into_future(),
+            )
         })
         .collect();
     for call in calls {
-        call.await.expect("no panic").expect_err("it is dropped");
+        call.await.expect("no panic").expect_err("its deadline");
     }
     let events = recorder.events().into_iter();
     let kept = events.filter(|event| event.name == "handler_keeps_turn");

@@ -234,7 +234,7 @@ impl Plan {
     pub(crate) fn join_peak(&mut self, service_time: Duration) {
         self.shrink();
         self.handlers = Handlers::Busy(service_time);
-        self.timeout = Some(16 * service_time);
+        self.timeout = Some(12 * service_time);
     }
 
     /// Makes the handlers wait for cancellation, if the call can be cancelled.

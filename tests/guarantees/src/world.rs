@@ -25,7 +25,7 @@ use crate::process::Process;
 use crate::scenario::{Feature, Mode, Scenario};
 
 /// The length of a load peak, in service times.
-const PEAK_STEPS: u32 = 50;
+const PEAK_STEPS: u32 = 80;
 
 /// The kind of calls that one step starts.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -55,7 +55,7 @@ async fn shed_call_fails_immediately_and_reaches_no_node() {
     let cluster = Cluster::start(Transport::NodeStream, [10; 3]).with_admission_control();
     let clients = [cluster.client().await];
     let disk = &clients[0];
-    let mut calls = offer(&clients, 2.0, 2, concurrent).await;
+    let mut calls = offer(&clients, 2.0, 4, concurrent).await;
     calls.extend((0..100).map(|_| spawn(disk.read(JOB).majority().start())));
 
     let result = disk.read(JOB).majority().into_future().now_or_never();
@@ -134,7 +134,7 @@ async fn goodput_holds_when_the_quorum_needs_more_than_the_fast_majority() {
         let read = AggregateCall::<Read>::per_node(&caller, JOB, per_node);
         spawn(read.with_timeout(TIMEOUT).threshold(5).into_future())
     };
-    offer(&clients, 2.0, 2, call).await;
+    offer(&clients, 2.0, 4, call).await;
     let goodput = results(offer(&clients, 2.0, 5, call).await).await.0 / 5.0 / CAPACITY;
     assert!(goodput >= 0.9, "{goodput}");
 }
@@ -146,7 +146,7 @@ async fn overloaded_group_does_not_limit_another() {
     let group = |group| [client.with_options(CallOptions::inherit().group(group))];
     let (busy, idle) = (group(1), group(2));
     let hit = |disk: &DiskConfiguration| spawn(disk.read(EMPTY).majority().start());
-    offer(&busy, 2.0, 2, concurrent).await;
+    offer(&busy, 2.0, 4, concurrent).await;
     let (misses, hits) = tokio::join!(offer(&busy, 2.0, 6, concurrent), offer(&idle, 2.0, 6, hit));
     assert_eq!(results(hits).await.1, []);
     let goodput = results(misses).await.0 / 6.0 / CAPACITY;

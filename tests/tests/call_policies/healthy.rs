@@ -19,31 +19,33 @@ fn protected(round_trips_ms: [u32; 3]) -> Cluster {
         .with_semaphores()
 }
 
-async fn client(cluster: &Cluster, timeout: Duration) -> [DiskConfiguration; 1] {
+pub(crate) async fn client(cluster: &Cluster, timeout: Duration) -> [DiskConfiguration; 1] {
     let options = CallOptions::new().with_timeout(timeout);
     [cluster.client().await.with_options(options)]
 }
 
-async fn failures(calls: Vec<Call>) -> usize {
+pub(crate) async fn failures(calls: Vec<Call>) -> usize {
     results(calls).await.1.len()
 }
 
 /// Makes `count` calls, `width` at a time, and returns the codes of those that fail.
-async fn closed_loop(count: usize, width: usize, call: impl Fn() -> Call) -> Vec<Code> {
-    let calls = stream::repeat_with(call)
-        .take(count)
-        .buffer_unordered(width);
+pub(crate) async fn closed_loop(
+    count: usize,
+    width: usize,
+    call: impl Fn(usize) -> Call,
+) -> Vec<Code> {
+    let calls = stream::iter(0..count).map(call).buffer_unordered(width);
     let errors = calls.filter_map(async |result| result.expect("no panic").err());
     errors.collect().await
 }
 
-async fn pause(cluster: &Cluster, length: Duration) {
+pub(crate) async fn pause(cluster: &Cluster, length: Duration) {
     (0..3).for_each(|index| cluster.set_powered_off(index, true));
     sleep(length).await;
     (0..3).for_each(|index| cluster.set_powered_off(index, false));
 }
 
-fn waiting(disk: &DiskConfiguration, wait_ms: u32) -> Call {
+pub(crate) fn waiting(disk: &DiskConfiguration, wait_ms: u32) -> Call {
     spawn(disk.read(Job { wait_ms, ..EMPTY }).majority().start())
 }
 
@@ -57,7 +59,7 @@ async fn bulk_load_loses_no_call() {
     ] {
         let cluster = protected([2; 3]);
         let [disk] = client(&cluster, SECOND).await;
-        let errors = closed_loop(3000, width, || call(&disk)).await;
+        let errors = closed_loop(3000, width, |_| call(&disk)).await;
         assert_eq!(errors.len(), 0, "{width} at a time");
     }
 }
@@ -167,7 +169,7 @@ async fn pause_in_a_slow_bulk_load_fails_only_the_calls_that_it_delays() {
         sleep(5 * SECOND).await;
         pause(&cluster, 2 * SECOND).await;
     };
-    let (errors, ()) = tokio::join!(closed_loop(3000, 128, || waiting(&disk, 700)), pause);
+    let (errors, ()) = tokio::join!(closed_loop(3000, 128, |_| waiting(&disk, 700)), pause);
     assert!(!errors.is_empty());
     assert_eq!(
         errors

@@ -13,3 +13,4 @@ mod quorums;
 mod rest;
 mod retries;
 mod shutdown;
+mod transients;

@@ -1,6 +1,7 @@
 //! An adaptive concurrency limit, as a state machine without locks or timers.
 //!
-//! A growing queue has a signature: answers get late, and then they turn into timeouts. Only that sequence starts a limit.
+//! A growing queue has a signature: answers get late, and then they turn into timeouts. Only that sequence starts a limit,
+//! and only if calls that start after the first timeout run out of time too, which they do not after a burst or a stall.
 //! A dead quorum or a pause lacks the late answers, a slow method lacks the timeouts, and a method that always has both is
 //! never healthy in between. Latencies are shares of each call's own timeout.
 
@@ -16,6 +17,12 @@ const MAX_TIMELY_LATENCY: f64 = 0.9;
 const USUAL_LATENCY_WEIGHT: f64 = 1.0 / 64.0;
 /// After a timeout, late answers count again only after this many answers in a row.
 const HEALTHY_RUN_CALLS: u32 = 16;
+/// The number of timeouts, net of answers, that a slow tail of the latencies does not produce by chance.
+const MIN_TIMED_OUT_CALLS: u32 = 6;
+/// The number of timeouts after which a limit ends if there is no sign of a queue.
+const QUIET_TIMEOUTS: u32 = 4;
+/// An answer with a higher latency is a sign of a queue.
+const MAX_QUIET_LATENCY: f64 = 0.125;
 /// The growth of the limit per round trip at the target. It evens out the shares of the clients.
 const INCREASE_CALLS: f64 = 0.25;
 /// The number of timeouts for which a limit lasts if it is not needed, or does not help.
@@ -33,6 +40,8 @@ pub(super) struct Limiter {
     lateness: f64,
     /// The recent timeouts minus the answers.
     timeouts: u32,
+    /// The time at which `timeouts` last rose from zero.
+    first_timeout_at: Option<Instant>,
     /// The answers that are still missing from a healthy run.
     until_healthy: u32,
     /// `None` unless the destination is overloaded.
@@ -46,11 +55,14 @@ struct Limit {
     timeout: Duration,
     started_at: Instant,
     renewed_at: Instant,
+    /// The time of the latest sign of a queue: a shed call, a slow answer or a timeout.
+    busy_at: Instant,
 }
 
 impl Limit {
     fn has_ended(&self, now: Instant) -> bool {
-        now - self.renewed_at > self.timeout.saturating_mul(LEASE_TIMEOUTS)
+        now - self.busy_at > self.timeout.saturating_mul(QUIET_TIMEOUTS)
+            || now - self.renewed_at > self.timeout.saturating_mul(LEASE_TIMEOUTS)
             || now - self.started_at > self.timeout.saturating_mul(MAX_LIFETIME_TIMEOUTS)
     }
 
@@ -67,9 +79,13 @@ impl Limiter {
     /// Counts a call as in flight, or returns `false` if it must be shed.
     pub(super) fn acquire(&mut self, now: Instant) -> bool {
         self.limit.take_if(|limit| limit.has_ended(now));
+        if self.in_flight == 0 {
+            self.timeouts = 0;
+        }
         if let Some(limit) = &mut self.limit
             && f64::from(self.in_flight + 1) > limit.calls
         {
+            limit.busy_at = now;
             // If answers are slow even one at a time, this client's calls are not the cause.
             if limit.calls >= 2.0 {
                 limit.renewed_at = now;
@@ -81,7 +97,7 @@ impl Limiter {
     }
 
     /// Ends a call that was decided by replies or errors, after this share of its timeout.
-    pub(super) fn record_answer(&mut self, latency: f64) {
+    pub(super) fn record_answer(&mut self, latency: f64, now: Instant) {
         self.in_flight -= 1;
         self.timeouts = self.timeouts.saturating_sub(1);
         self.until_healthy = self.until_healthy.saturating_sub(1);
@@ -93,6 +109,9 @@ impl Limiter {
         match &mut self.limit {
             // By Little's law, a round trip of such answers scales the limit to the target.
             Some(limit) => {
+                if latency > MAX_QUIET_LATENCY {
+                    limit.busy_at = now;
+                }
                 let change = 1.0 - latency / TARGET_LATENCY + INCREASE_CALLS / limit.calls;
                 limit.adjust(change, self.in_flight);
             }
@@ -103,11 +122,17 @@ impl Limiter {
     /// Ends a call that reached its deadline.
     pub(super) fn record_timeout(&mut self, timeout: Duration, now: Instant) {
         self.in_flight -= 1;
-        self.timeouts = (self.timeouts + 1).min(self.in_flight + 2);
+        if self.timeouts == 0 {
+            self.first_timeout_at = Some(now);
+        }
+        self.timeouts = (self.timeouts + 1).min(self.in_flight + MIN_TIMED_OUT_CALLS);
+        let is_lasting = self.first_timeout_at.is_some_and(|at| now - at > timeout)
+            && self.timeouts >= MIN_TIMED_OUT_CALLS.max(self.in_flight / 2);
         self.until_healthy = HEALTHY_RUN_CALLS;
         if let Some(limit) = &mut self.limit {
+            limit.busy_at = now;
             limit.adjust(-1.0, self.in_flight);
-        } else if self.lateness > 0.0 && self.timeouts >= 2 && 2 * self.timeouts >= self.in_flight {
+        } else if self.lateness > 0.0 && is_lasting {
             self.lateness = 0.0;
             // The nodes may still work on the calls that timed out. One call at a time finds out when they are done.
             self.limit = Some(Limit {
@@ -115,6 +140,7 @@ impl Limiter {
                 timeout,
                 started_at: now,
                 renewed_at: now,
+                busy_at: now,
             });
         }
     }
@@ -131,15 +157,16 @@ mod tests {
 
     const TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// Returns a limiter whose ten calls in flight have timed out, after answers with these latencies.
+    /// Returns a limiter whose ten calls in flight have timed out by `now`, after answers with these latencies.
     fn timed_out(latencies: impl IntoIterator<Item = f64>, now: Instant) -> Limiter {
         let mut limiter = Limiter::default();
         assert!((0..10).all(|_| limiter.acquire(now)));
         for latency in latencies {
             assert!(limiter.acquire(now));
-            limiter.record_answer(latency);
+            limiter.record_answer(latency, now);
         }
-        (0..10).for_each(|_| limiter.record_timeout(TIMEOUT, now));
+        limiter.record_timeout(TIMEOUT, now - 2 * TIMEOUT);
+        (1..10).for_each(|_| limiter.record_timeout(TIMEOUT, now));
         limiter
     }
 
@@ -149,7 +176,7 @@ mod tests {
 
     #[test]
     fn only_timeouts_after_rising_latencies_start_a_limit() {
-        let now = Instant::now();
+        let now = Instant::now() + 2 * TIMEOUT;
         assert!(timed_out(rising(), now).limit.is_some());
         assert!(timed_out([], now).limit.is_none());
         assert!(timed_out([0.1; 1000], now).limit.is_none());
@@ -158,7 +185,7 @@ mod tests {
 
     #[test]
     fn limit_that_does_not_help_ends_after_its_lease() {
-        let now = Instant::now();
+        let now = Instant::now() + 2 * TIMEOUT;
         let mut limiter = timed_out(rising(), now);
         assert!(limiter.acquire(now));
         assert!((0..=LEASE_TIMEOUTS).all(|count| !limiter.acquire(now + TIMEOUT * count)));
@@ -167,10 +194,10 @@ mod tests {
 
     #[test]
     fn needed_limit_ends_after_its_lifetime() {
-        let now = Instant::now();
+        let now = Instant::now() + 2 * TIMEOUT;
         let mut limiter = timed_out(rising(), now);
         assert!(limiter.acquire(now));
-        limiter.record_answer(0.0);
+        limiter.record_answer(0.0, now);
         assert!(limiter.acquire(now) && limiter.acquire(now));
         assert!((0..=MAX_LIFETIME_TIMEOUTS).all(|count| !limiter.acquire(now + TIMEOUT * count)));
         assert!(limiter.acquire(now + TIMEOUT * (MAX_LIFETIME_TIMEOUTS + 1)));

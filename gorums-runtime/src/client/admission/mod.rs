@@ -110,7 +110,7 @@ impl Drop for Permit {
             DeadlineExceeded => limiter.record_timeout(self.timeout, now),
             // An answer beyond the timeout has waited for its caller, not for the nodes.
             Decided | Answered | Incomplete | Failed if latency <= 1.0 => {
-                limiter.record_answer(latency)
+                limiter.record_answer(latency, now)
             }
             _ => limiter.release(),
         }

@@ -631,7 +631,8 @@ impl ManagerBuilder {
     /// Use it for servers that do not protect themselves, such as those of Gorums for Go. A gorums-rs
     /// server [skips late requests](crate::server::Semaphore) instead, which works in more cases.
     ///
-    /// There is no limit until answers get late and then turn into timeouts. From then on, the manager
+    /// There is no limit until answers get late and calls then keep timing out for longer than one
+    /// timeout. From then on, and until the queue has been gone for four timeouts, the manager
     /// limits the number of concurrent calls, so that they take about half of their timeout. A call
     /// over the limit is not sent to any node. It fails immediately with `ResourceExhausted` (a quorum
     /// call with [`Overloaded`](crate::errors::QuorumCallErrorKind::Overloaded)), and its

@@ -188,7 +188,7 @@ impl CallOptions {
     /// Exempts calls from [admission control](crate::ManagerBuilder::admission_control).
     ///
     /// Use this for calls that must get through under overload, such as heartbeats, and for long
-    /// polls. A replica still skips a request that has queued for too long to be answered in time.
+    /// polls. An overloaded replica still skips a request that has queued for half of its timeout.
     pub fn never_shed(mut self) -> Self {
         self.never_shed = true;
         self

@@ -81,10 +81,6 @@ impl Http2Io {
         self.input.has_goaway
     }
 
-    pub(crate) fn has_received_settings_ack(&self) -> bool {
-        self.input.settings_acks > 0
-    }
-
     pub(crate) fn has_sent_goaway(&self) -> bool {
         self.output.has_goaway
     }

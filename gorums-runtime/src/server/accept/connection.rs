@@ -18,7 +18,7 @@ use crate::net::io::{Http2Io, IoBudget, KeepAlive, PREFACE};
 use crate::observe::telemetry;
 use crate::rpc::{Deadline, DeadlineTimer, Side};
 use crate::server::limits::RejectDelay;
-use crate::server::peer::{DrainExpired, RoundTrip, address};
+use crate::server::peer::{DrainExpired, address};
 use crate::util::PollOnWake;
 use crate::wire::{LANE_PATH, PATH, legacy};
 
@@ -82,7 +82,6 @@ impl ServerConnection {
                 io_budget: connection.budget().clone(),
                 drain_expired: DrainExpired::default(),
                 refused: RejectDelay::default(),
-                round_trip: RoundTrip::default(),
             },
             closed: PollOnWake::new(cancelled(&policy.close)),
             handshake: Some((after(policy.handshake_timeout), stopping)),
@@ -197,7 +196,6 @@ pub(crate) struct ConnectionInfo {
     io_budget: IoBudget,
     drain_expired: DrainExpired,
     refused: RejectDelay,
-    round_trip: RoundTrip,
 }
 
 impl ConnectionInfo {
@@ -212,7 +210,6 @@ impl ConnectionInfo {
             }
             (info.origin)(extensions);
             extensions.insert(info.io_budget);
-            extensions.insert(info.round_trip);
         }
         request
     }
@@ -229,9 +226,6 @@ impl AsyncRead for ServerConnection {
         let outcome = Pin::new(&mut self.connection).poll_read(cx, buffer);
         let read = &buffer.filled()[before..];
         self.on_read(read);
-        if self.connection.has_received_settings_ack() {
-            self.info.round_trip.record_ack();
-        }
         outcome
     }
 }
@@ -267,9 +261,6 @@ impl AsyncWrite for ServerConnection {
         let written = self.poll_write_with(cx, |connection, cx| {
             connection.poll_write_vectored(cx, bytes)
         });
-        if written.is_ready() {
-            self.info.round_trip.record_write();
-        }
         if !was_draining && self.connection.has_sent_goaway() {
             self.drain_timer = Some(after(self.policy.grace));
         }

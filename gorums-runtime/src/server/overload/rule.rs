@@ -1,24 +1,30 @@
 //! The overload rule of one FIFO queue, as a state machine without locks, timers or I/O.
 //!
-//! Under overload, a queue grows until each request starts just before its deadline, so that every reply is late. Once a
-//! request has expired from waiting, the queue counts as overloaded, and skips the requests that are about to do the same.
-//! Until then it skips nothing, because a long queue alone does no harm.
+//! Under overload, a queue grows until each request starts just before its deadline, so that every reply is late. A stall
+//! or a burst looks the same for a while, but passes by itself. The queue therefore counts as overloaded only after it has
+//! made requests late for several timeouts, without draining. From then on, an expiry makes it skip the requests that have
+//! used half of their timeout. Skips never lead to more skips: only another expiry does.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::Status;
 
-/// The mean service time moves by this fraction (1/n) towards each sample.
-const MEAN_DIVISOR: u32 = 8;
-/// The fraction of its timeout (1/n) that a request needs to spare, because service times and round trips vary.
-const MARGIN_DIVISOR: u32 = 10;
-/// A cancellation in this last fraction of the timeout (1/n) is the caller's timeout, which can arrive early by the
-/// server's clock.
-const EARLY_TIMEOUT_DIVISOR: u32 = 20;
-/// The number of timeouts after an expiry for which skips prolong the overload. Without a bound, a closed loop that needs
-/// almost all of its timeout would lose calls for good after one stall.
-const MAX_OVERLOAD_TIMEOUTS: u32 = 32;
+/// The number of consecutive bad periods, of one timeout each, after which a queue is overloaded.
+const ONSET_PERIODS: u32 = 3;
+/// A period is bad if at least this fraction (1/n) of its requests expire.
+const EXPIRED_DIVISOR: u64 = 5;
+/// A queue that gets shorter by this fraction of the timeout (1/n) per period is draining.
+const DRAIN_DIVISOR: u32 = 32;
+/// A queue is to blame for a request only if it has held the request for this fraction of its timeout (1/n).
+const BLAME_DIVISOR: u32 = 10;
+/// Timeouts that differ by this fraction (1/n) or less count as equal.
+const SIMILAR_DIVISOR: u32 = 16;
+/// The number of timeouts for which an overloaded queue skips requests after an expiry.
+const SKIP_TIMEOUTS: u32 = 2;
+/// The number of timeouts after which an overload has to be detected again. A closed loop never empties the queue.
+const MAX_OVERLOAD_TIMEOUTS: u32 = 64;
 
 /// A queued request that has a deadline and expects a reply. No other request is ever skipped.
 #[derive(Clone, Copy, Debug)]
@@ -27,231 +33,265 @@ pub(crate) struct Waiter {
     pub(crate) deadline: Instant,
     /// The time from the request's arrival to its deadline.
     pub(crate) timeout: Duration,
-    /// The reply must be sent this long before the deadline, which started only when the request arrived.
-    pub(crate) round_trip: Duration,
 }
 
-/// A request's use of the resource that the queue leads to.
+/// A queued request's use of the resource that the queue leads to.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Turn {
+    waiter: Waiter,
     started_at: Instant,
-    /// The request, if the queue is to blame should it end late.
-    delayed: Option<Waiter>,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct OverloadRule {
-    mean_service_time: Option<Duration>,
-    overloaded_until: Option<Instant>,
-    /// The time at which the overload ends, unless another request expires.
-    latest_end: Option<Instant>,
+    /// The time at which the latest request left the head of the queue.
+    advanced_at: Option<Instant>,
+    /// The state of each [class](Waiter::class) in which requests expire. A queue can be too long for one class only.
+    classes: BTreeMap<u32, State>,
+}
+
+#[derive(Debug)]
+enum State {
+    Suspected(Period),
+    Overloaded {
+        since: Instant,
+        /// The time and the timeout of the latest expiry.
+        expiry: (Instant, Duration),
+    },
+}
+
+/// The requests that ended during one timeout.
+#[derive(Debug)]
+struct Period {
+    started_at: Instant,
+    /// The number of bad periods directly before this one.
+    bad_before: u32,
+    requests: u64,
+    expired: u64,
+    /// The longest time by which a request was past its deadline at its start. Without cancellations, this shows whether
+    /// the queue is draining.
+    overdue: Duration,
+    overdue_before: Duration,
 }
 
 impl Waiter {
-    fn remaining(&self, now: Instant) -> Duration {
-        self.deadline.saturating_duration_since(now)
+    /// Returns a number that is equal only for timeouts within a factor of two.
+    fn class(&self) -> u32 {
+        self.timeout.as_micros().max(1).ilog2()
     }
 
     /// Returns whether half of the timeout is over, and this queue has had a share in that.
     fn is_delayed(&self, now: Instant) -> bool {
-        self.remaining(now) <= self.timeout / 2
-            && now.saturating_duration_since(self.queued_at) >= self.timeout / MARGIN_DIVISOR
+        self.deadline - now <= self.timeout / 2
+            && now - self.queued_at >= self.timeout / BLAME_DIVISOR
     }
 }
 
 impl Turn {
-    /// Starts the turn of a request that has not waited, or that cannot be skipped.
-    pub(crate) fn unconditional(now: Instant) -> Self {
+    pub(crate) fn new(waiter: Waiter, started_at: Instant) -> Self {
+        Self { waiter, started_at }
+    }
+}
+
+impl Period {
+    fn first(now: Instant) -> Self {
         Self {
             started_at: now,
-            delayed: None,
+            bad_before: 0,
+            requests: 0,
+            expired: 0,
+            overdue: Duration::ZERO,
+            overdue_before: Duration::ZERO,
         }
+    }
+
+    /// Returns the period that follows this one, or `None` if this one was not bad.
+    fn next(&self, timeout: Duration, now: Instant) -> Option<Self> {
+        let is_draining = self.overdue + timeout / DRAIN_DIVISOR < self.overdue_before;
+        (self.expired * EXPIRED_DIVISOR >= self.requests && !is_draining).then(|| Self {
+            bad_before: self.bad_before + 1,
+            overdue_before: self.overdue,
+            ..Self::first(now)
+        })
     }
 }
 
 impl OverloadRule {
     /// Starts the turn of the request at the head of the queue, or returns the error with which it is skipped.
     pub(crate) fn admit(&mut self, waiter: Waiter, now: Instant) -> Result<Turn, Status> {
-        if !waiter.is_delayed(now) {
-            return Ok(Turn::unconditional(now));
+        // If this request arrived after its predecessor had left, the queue was empty in between.
+        if self.advanced_at.replace(now) < Some(waiter.queued_at) {
+            self.classes.clear();
         }
-        if waiter.deadline <= now {
-            self.record_expiry(waiter, now);
-            return Err(expired());
-        }
-        let needed = self.mean_service_time.unwrap_or_default()
-            + waiter.round_trip
-            + waiter.timeout / MARGIN_DIVISOR;
-        let remaining = waiter.remaining(now);
-        if remaining < needed && self.is_overloaded(now) {
-            self.prolong(waiter, now);
-            return Err(Status::resource_exhausted(format!(
-                "the replica is overloaded, and skipped the request with {remaining:.0?} of its timeout left"
-            )));
-        }
-        Ok(Turn {
-            started_at: now,
-            delayed: Some(waiter),
-        })
-    }
-
-    /// Ends a turn.
-    pub(crate) fn finish(&mut self, turn: Turn, now: Instant) {
-        let sample = now.saturating_duration_since(turn.started_at);
-        let mean = self.mean_service_time.get_or_insert(sample);
-        *mean = *mean - *mean / MEAN_DIVISOR + sample / MEAN_DIVISOR;
-        if let Some(waiter) = turn.delayed.filter(|it| it.deadline <= now) {
-            self.record_expiry(waiter, now);
+        match self.classes.get(&waiter.class()) {
+            Some(State::Overloaded { expiry, .. })
+                if waiter.is_delayed(now)
+                    && is_recent(*expiry, now)
+                    && is_at_most(waiter.timeout, expiry.1) =>
+            {
+                Err(Status::resource_exhausted(format!(
+                    "the replica is overloaded, and skipped the request with {:.0?} of its timeout left",
+                    waiter.deadline - now
+                )))
+            }
+            _ => Ok(Turn::new(waiter, now)),
         }
     }
 
-    /// Records that a request was cancelled, or reached its deadline, in the queue.
-    pub(crate) fn abandon(&mut self, waiter: Waiter, now: Instant) {
-        if waiter.is_delayed(now) && waiter.remaining(now) < waiter.timeout / EARLY_TIMEOUT_DIVISOR
-        {
-            self.record_expiry(waiter, now);
+    /// Ends a turn. A request that reaches its deadline in the queue has a turn of no length.
+    pub(crate) fn finish(&mut self, Turn { waiter, started_at }: Turn, now: Instant) {
+        let (class, timeout) = (waiter.class(), waiter.timeout);
+        let is_expired = waiter.deadline <= now && waiter.is_delayed(started_at);
+        if is_expired {
+            let suspected = || State::Suspected(Period::first(now));
+            self.classes.entry(class).or_insert_with(suspected);
         }
-    }
-
-    /// Records that a request was cancelled during or after its turn.
-    pub(crate) fn abandon_turn(&mut self, turn: Turn, now: Instant) {
-        if let Some(waiter) = turn.delayed {
-            self.abandon(waiter, now);
+        let Some(state) = self.classes.get_mut(&class) else {
+            return;
+        };
+        match state {
+            State::Suspected(period) => {
+                if now - period.started_at >= timeout {
+                    let Some(next) = period.next(timeout, now) else {
+                        self.classes.remove(&class);
+                        return;
+                    };
+                    *period = next;
+                }
+                period.requests += 1;
+                period.expired += u64::from(is_expired);
+                period.overdue = period.overdue.max(started_at - waiter.deadline);
+                if is_expired && period.bad_before >= ONSET_PERIODS {
+                    *state = State::Overloaded {
+                        since: now,
+                        expiry: (now, timeout),
+                    };
+                }
+            }
+            State::Overloaded { since, expiry } => {
+                if now - *since > timeout.saturating_mul(MAX_OVERLOAD_TIMEOUTS) {
+                    self.classes.remove(&class);
+                } else if is_expired && (is_at_most(expiry.1, timeout) || !is_recent(*expiry, now))
+                {
+                    *expiry = (now, timeout);
+                }
+            }
         }
-    }
-
-    fn is_overloaded(&self, now: Instant) -> bool {
-        Some(now) < self.overloaded_until.min(self.latest_end)
-    }
-
-    fn record_expiry(&mut self, waiter: Waiter, now: Instant) {
-        self.prolong(waiter, now);
-        let end = now.checked_add(waiter.timeout.saturating_mul(MAX_OVERLOAD_TIMEOUTS));
-        self.latest_end = self.latest_end.max(end);
-    }
-
-    fn prolong(&mut self, waiter: Waiter, now: Instant) {
-        self.overloaded_until = self.overloaded_until.max(now.checked_add(waiter.timeout));
     }
 }
 
-/// Returns the status of a request whose deadline passed in a queue.
-pub(super) fn expired() -> Status {
-    Status::deadline_exceeded("the deadline passed while the request was queued at the replica")
+fn is_recent((expired_at, timeout): (Instant, Duration), now: Instant) -> bool {
+    now - expired_at < timeout.saturating_mul(SKIP_TIMEOUTS)
+}
+
+/// Returns whether `timeout` is shorter than `other`, or similar to it.
+fn is_at_most(timeout: Duration, other: Duration) -> bool {
+    timeout.saturating_sub(other) <= other / SIMILAR_DIVISOR
 }
 
 #[cfg(test)]
 mod tests {
-    use tonic::Code;
-
     use super::*;
 
     const MS: Duration = Duration::from_millis(1);
-    const TIMEOUT: Duration = Duration::from_secs(1);
+    const SERVICE_TIME: Duration = Duration::from_millis(10);
 
     struct Queue {
         rule: OverloadRule,
         now: Instant,
+        timeout: Duration,
     }
 
     impl Queue {
         fn new() -> Self {
             Self {
                 rule: OverloadRule::default(),
-                now: Instant::now() + TIMEOUT,
+                now: Instant::now() + 10_000 * MS,
+                timeout: 1000 * MS,
             }
         }
 
         fn overloaded() -> Self {
             let mut queue = Self::new();
-            assert_eq!(queue.serve(1000, 0), Code::DeadlineExceeded);
+            assert_eq!(queue.serve([995; 302]), 301);
             queue
         }
 
-        fn waiter(&self, waited_ms: u32) -> Waiter {
-            let queued_at = self.now - waited_ms * MS;
-            Waiter {
-                queued_at,
-                deadline: queued_at + TIMEOUT,
-                timeout: TIMEOUT,
-                round_trip: Duration::ZERO,
-            }
-        }
-
-        fn serve(&mut self, waited_ms: u32, service_ms: u32) -> Code {
-            match self.rule.admit(self.waiter(waited_ms), self.now) {
-                Ok(turn) => {
-                    self.now += service_ms * MS;
-                    self.rule.finish(turn, self.now);
-                    Code::Ok
-                }
-                Err(status) => status.code(),
-            }
+        /// Serves requests that have waited for these times, and returns their number before the first skip.
+        fn serve(&mut self, waited_ms: impl IntoIterator<Item = u32>) -> usize {
+            let served = waited_ms.into_iter().map_while(|waited_ms| {
+                let queued_at = self.now - waited_ms * MS;
+                let waiter = Waiter {
+                    queued_at,
+                    deadline: queued_at + self.timeout,
+                    timeout: self.timeout,
+                };
+                let turn = self.rule.admit(waiter, self.now);
+                self.now += SERVICE_TIME;
+                turn.ok().map(|turn| self.rule.finish(turn, self.now))
+            });
+            served.count()
         }
     }
 
     #[test]
-    fn nothing_is_skipped_until_a_request_is_late_from_waiting() {
-        let mut queue = Queue::new();
-        assert_eq!(queue.serve(990, 5), Code::Ok);
-        // This request is late because of its own handler.
-        assert_eq!(queue.serve(400, 700), Code::Ok);
-        assert_eq!(queue.serve(990, 20), Code::Ok);
-        assert_eq!(queue.serve(990, 5), Code::ResourceExhausted);
+    fn overloaded_queue_skips_after_half_of_the_timeout() {
+        assert_eq!(Queue::overloaded().serve([499, 500]), 1);
     }
 
     #[test]
-    fn request_needs_the_mean_service_time_a_round_trip_and_a_margin() {
+    fn few_expiries_are_no_overload() {
+        let waits = |period| (0..1000).map(move |it| if it % period == 0 { 995 } else { 900 });
+        assert_eq!(Queue::new().serve(waits(6)), 1000);
+        assert_eq!(Queue::new().serve(waits(4)), 301);
+    }
+
+    #[test]
+    fn draining_queue_is_no_overload() {
+        assert_eq!(Queue::new().serve((1000..3000).rev()), 2000);
+        assert_eq!(Queue::new().serve(1000..3000), 301);
+    }
+
+    #[test]
+    fn empty_queue_ends_the_overload() {
+        assert_eq!(Queue::overloaded().serve([5, 995, 995]), 3);
+    }
+
+    #[test]
+    fn only_an_expiry_prolongs_the_skipping() {
         let mut queue = Queue::overloaded();
-        assert_eq!(queue.serve(0, 200), Code::Ok);
-        assert_eq!(queue.serve(701, 200), Code::ResourceExhausted);
-        assert_eq!(queue.serve(699, 200), Code::Ok);
-        let distant = |waited_ms| Waiter {
-            round_trip: 900 * MS,
-            ..queue.waiter(waited_ms)
-        };
-        let (late, early) = (distant(501), distant(499));
-        assert!(queue.rule.admit(late, queue.now).is_err());
-        assert!(queue.rule.admit(early, queue.now).is_ok());
+        let skips = (0..1000).take_while(|_| queue.serve([900]) == 0);
+        assert_eq!(skips.count(), 199);
+        assert_eq!(queue.serve([900, 995, 900]), 2);
     }
 
     #[test]
-    fn time_spent_elsewhere_does_not_overload_the_queue() {
-        let mut queue = Queue::new();
+    fn overload_has_to_be_detected_again_after_its_lifetime() {
+        let mut queue = Queue::overloaded();
+        assert_eq!(queue.serve([400; 6400]), 6400);
+        assert_eq!(queue.serve([995; 400]), 301);
+    }
+
+    #[test]
+    fn expiries_do_not_count_for_longer_timeouts() {
+        for (timeout_ms, served) in [(600, 0), (640, 1), (2000, 1)] {
+            let mut queue = Queue::new();
+            queue.timeout = 590 * MS;
+            assert!(queue.serve([585; 200]) < 200);
+            queue.timeout = timeout_ms * MS;
+            assert_eq!(queue.serve([timeout_ms - 20]), served);
+        }
+    }
+
+    #[test]
+    fn time_spent_elsewhere_is_not_blamed_on_the_queue() {
+        let now = Instant::now();
         let waiter = Waiter {
-            queued_at: queue.now - MS,
-            ..queue.waiter(1000)
+            queued_at: now,
+            deadline: now,
+            timeout: 1000 * MS,
         };
-        queue.rule.abandon(waiter, queue.now);
-        assert_eq!(queue.serve(990, 5), Code::Ok);
-    }
-
-    #[test]
-    fn only_a_cancellation_at_the_deadline_counts_as_an_expiry() {
-        let mut queue = Queue::new();
-        queue.rule.abandon(queue.waiter(940), queue.now);
-        assert_eq!(queue.serve(990, 5), Code::Ok);
-        let turn = queue.rule.admit(queue.waiter(990), queue.now);
-        queue
-            .rule
-            .abandon_turn(turn.expect("no overload"), queue.now);
-        assert_eq!(queue.serve(990, 5), Code::ResourceExhausted);
-    }
-
-    #[test]
-    fn overload_ends_a_timeout_after_the_last_skip() {
-        let mut queue = Queue::overloaded();
-        queue.now += TIMEOUT;
-        assert_eq!(queue.serve(990, 5), Code::Ok);
-    }
-
-    #[test]
-    fn skips_alone_do_not_prolong_the_overload_for_good() {
-        let mut queue = Queue::overloaded();
-        let skips = (0..100).take_while(|_| {
-            queue.now += TIMEOUT / 2;
-            queue.serve(950, 5) == Code::ResourceExhausted
-        });
-        assert_eq!(skips.count(), 63);
+        assert!(!waiter.is_delayed(now + 99 * MS));
+        assert!(waiter.is_delayed(now + 100 * MS));
     }
 }

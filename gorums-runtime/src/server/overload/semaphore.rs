@@ -6,9 +6,8 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::rule::{OverloadRule, Turn, Waiter, expired};
+use super::rule::{OverloadRule, Turn, Waiter};
 use crate::server::handler::Context;
-use crate::server::peer::RoundTrip;
 use crate::util::{Mutex, debug_fields};
 
 /// A fair semaphore for a resource that handlers share, such as a disk, which stays useful under overload.
@@ -29,10 +28,10 @@ use crate::util::{Mutex, debug_fields};
 /// }
 /// ```
 ///
-/// Nothing is skipped until a request has missed its deadline by waiting. From then on, a request is skipped if half of
-/// its timeout is over and the rest is too short: less than the mean time for which permits are held, plus the round trip
-/// to its client, plus a tenth of its timeout. This ends when no request has been skipped for one timeout. One-way
-/// messages and requests without a deadline are never skipped.
+/// Nothing is skipped until a fifth or more of the requests have missed their deadline by waiting, for three timeouts in a
+/// row, and the queue has not drained meanwhile. From then on, each missed deadline starts two timeouts in which a request
+/// with a similar timeout is skipped if half of that timeout is over. This ends when the queue is empty. One-way messages
+/// and requests without a deadline are never skipped.
 ///
 /// Clones share the permits.
 #[derive(Clone)]
@@ -51,7 +50,7 @@ debug_fields!(Semaphore, |it| {
 #[must_use = "the permit is released when it is dropped"]
 pub struct SemaphorePermit {
     rule: Arc<Mutex<OverloadRule>>,
-    turn: Turn,
+    turn: Option<Turn>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -81,29 +80,25 @@ impl Semaphore {
     ///
     /// Dropping the future gives up its place in the queue.
     pub async fn acquire(&self, context: &Context) -> Result<SemaphorePermit, Status> {
-        let queued_at = Instant::now();
         if let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() {
-            return Ok(self.grant(permit, Turn::unconditional(queued_at)));
+            return Ok(self.grant(permit, None));
         }
-        let waiter = context.time_limit().map(|(deadline, timeout)| Waiter {
-            queued_at,
+        let time_limit = context.time_limit().filter(|_| !context.is_one_way());
+        let waiter = time_limit.map(|(deadline, timeout)| Waiter {
+            queued_at: Instant::now(),
             deadline,
             timeout,
-            round_trip: RoundTrip::of(context.extensions()),
         });
         let permit = tokio::select! {
             biased;
             () = context.cancelled(), if !context.is_one_way() => return Err(self.abandon(context, waiter)),
             permit = Arc::clone(&self.permits).acquire_owned() => permit.expect("it is never closed"),
         };
-        let turn = match waiter.filter(|_| !context.is_one_way()) {
-            Some(waiter) => self.rule.lock().admit(waiter, Instant::now())?,
-            None => Turn::unconditional(Instant::now()),
-        };
-        Ok(self.grant(permit, turn))
+        let turn = waiter.map(|waiter| self.rule.lock().admit(waiter, Instant::now()));
+        Ok(self.grant(permit, turn.transpose()?))
     }
 
-    fn grant(&self, permit: OwnedSemaphorePermit, turn: Turn) -> SemaphorePermit {
+    fn grant(&self, permit: OwnedSemaphorePermit, turn: Option<Turn>) -> SemaphorePermit {
         SemaphorePermit {
             rule: Arc::clone(&self.rule),
             turn,
@@ -113,19 +108,26 @@ impl Semaphore {
 
     /// Records that a call was cancelled in the queue, and returns its status.
     fn abandon(&self, context: &Context, waiter: Option<Waiter>) -> Status {
-        if let Some(waiter) = waiter {
-            self.rule.lock().abandon(waiter, Instant::now());
+        let now = Instant::now();
+        if let Some(waiter) = waiter.filter(|it| it.deadline <= now) {
+            self.rule
+                .lock()
+                .finish(Turn::new(waiter, waiter.deadline), now);
         }
         if context.is_abandoned() {
             Status::cancelled("the call was cancelled while it was queued at the replica")
         } else {
-            expired()
+            Status::deadline_exceeded(
+                "the deadline passed while the request was queued at the replica",
+            )
         }
     }
 }
 
 impl Drop for SemaphorePermit {
     fn drop(&mut self) {
-        self.rule.lock().finish(self.turn, Instant::now());
+        if let Some(turn) = self.turn {
+            self.rule.lock().finish(turn, Instant::now());
+        }
     }
 }

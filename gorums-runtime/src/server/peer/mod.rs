@@ -3,13 +3,11 @@
 mod auth;
 mod clients;
 mod id_registry;
-mod round_trip;
 
 pub(crate) use auth::{Member, Members, NonMember};
 pub use clients::Clients;
 pub(crate) use clients::ConnectedClient;
 pub(crate) use id_registry::{Process, Registration};
-pub(crate) use round_trip::RoundTrip;
 
 use std::net::SocketAddr;
 #[cfg(feature = "_tls-any")]

@@ -277,7 +277,6 @@ impl Scheduler {
         }
         self.released.cancel(number);
         self.backlog.cancel(number);
-        self.overload.cancel(number);
     }
 
     /// Disconnects the contexts of all running handlers, and drops the backlog.

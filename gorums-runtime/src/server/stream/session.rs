@@ -256,7 +256,7 @@ impl Session {
                 let payload = Payload::whole(&queued.payload);
                 let MethodEntry { method, meter, .. } = self.methods.at(queued.request.method);
                 meter.waited(&queued.timer);
-                if let Err(status) = scheduler.overload.admit(&queued.request, &self.peer) {
+                if let Err(status) = scheduler.overload.admit(&queued.request) {
                     meter.refuse(&status);
                     self.fail(
                         queued.request.number,
