@@ -1,0 +1,51 @@
+//! Applies the overload rule to a stream's backlog, whose resource is the dispatch slot.
+
+use tokio::time::Instant;
+use tonic::Status;
+
+use super::backlog::Request;
+use super::dispatch::Methods;
+use crate::rpc::{GRPC_TIMEOUT, parse_grpc_timeout};
+use crate::server::overload::{OverloadRule, Turn, Waiter};
+use crate::wire::CallNumber;
+
+/// The overload state of one backlog. It reads the clock only for queued requests that have a deadline.
+#[derive(Default)]
+pub(super) struct BacklogOverload {
+    rule: OverloadRule,
+    /// The turn of the request in the dispatch slot, if it is such a request.
+    turn: Option<Turn>,
+}
+
+impl BacklogOverload {
+    /// Admits a request from the head of the backlog, or returns the error with which it is skipped.
+    pub(super) fn admit(&mut self, request: &Request) -> Result<(), Status> {
+        if let Some(waiter) = waiter(request) {
+            self.turn = Some(self.rule.admit(waiter, Instant::now())?);
+        }
+        Ok(())
+    }
+
+    /// Records that the dispatch slot is free.
+    #[inline]
+    pub(super) fn finish(&mut self) {
+        if let Some(turn) = self.turn.take() {
+            self.rule.finish(turn, Instant::now());
+        }
+    }
+}
+
+/// Returns the timing of `request`, or `None` if it must not be skipped.
+fn waiter(request: &Request) -> Option<Waiter> {
+    let deadline = request.deadline.instant()?;
+    let one_way = CallNumber::received(request.number).and_then(CallNumber::one_way_index);
+    if one_way.is_some() || request.method == Methods::UNKNOWN {
+        return None;
+    }
+    let timeout = parse_grpc_timeout(request.entries.iter().value_of(GRPC_TIMEOUT)?)?;
+    Some(Waiter {
+        queued_at: deadline.checked_sub(timeout)?,
+        deadline,
+        timeout,
+    })
+}
