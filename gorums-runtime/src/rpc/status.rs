@@ -117,7 +117,7 @@ pub(crate) fn from_http(status: StatusCode, headers: &HeaderMap) -> Option<Statu
 pub(crate) enum Delivery {
     /// The request was not sent, because its connection had just closed.
     Unsent,
-    /// The node did not process the request, according to a GOAWAY or REFUSED_STREAM.
+    /// The node did not process the request, according to a GOAWAY.
     Refused,
     /// The node may have processed the request.
     Unknown,
@@ -153,15 +153,16 @@ pub(crate) fn may_be_handled(status: &Status) -> bool {
 }
 
 /// Returns the delivery state of a request that failed with `error` before any response.
+///
+/// A GOAWAY is proof even from a proxy, which cannot have forwarded a stream that it did not accept. REFUSED_STREAM is not:
+/// HAProxy also sends it when its backend connection breaks in mid-call.
 pub(crate) fn delivery(error: &(dyn Error + 'static)) -> Delivery {
     for cause in causes(error) {
         if cause.is::<ConnectionClosed>() {
             return Delivery::Unsent;
         }
         if let Some(error) = cause.downcast_ref::<h2::Error>() {
-            let is_refused = error.is_go_away()
-                || (error.is_reset() && error.reason() == Some(h2::Reason::REFUSED_STREAM));
-            return if error.is_remote() && is_refused {
+            return if error.is_remote() && error.is_go_away() {
                 Delivery::Refused
             } else {
                 Delivery::Unknown

@@ -49,6 +49,8 @@ pub struct Server {
     pub(super) handshake_timeout: Duration,
     /// `None` if pings are off, or `configure` may have changed their settings, which tonic 0.14 does not expose.
     pub(super) keep_alive: Option<KeepAlive>,
+    /// How long a client behind a proxy may be silent.
+    pub(super) silence_timeout: Option<Duration>,
     pub(super) max_connections: usize,
     pub(super) standard: StandardServices,
     /// The in-process connections on which a system calls itself. They are not encrypted.
@@ -72,6 +74,7 @@ impl Server {
             grace: Self::DEFAULT_GRACE,
             handshake_timeout: Self::DEFAULT_HANDSHAKE_TIMEOUT,
             max_connections: usize::MAX,
+            silence_timeout: Some(PING_INTERVAL + PING_TIMEOUT),
             keep_alive: Some(KeepAlive {
                 interval: PING_INTERVAL,
                 timeout: PING_TIMEOUT,
@@ -155,6 +158,9 @@ impl Server {
     /// the default.
     ///
     /// A ping can be delayed by the data ahead of it, so the timeout is extended while the connection makes progress.
+    ///
+    /// An HTTP/2 proxy answers pings itself. A gorums-rs client behind one therefore sends keepalives on its node stream, and
+    /// loses the stream if it is silent for `interval + timeout`.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
         let interval = timer_or(interval, PING_INTERVAL);
         let timeout = timer_or(timeout, PING_TIMEOUT);
@@ -163,12 +169,14 @@ impl Server {
             .http2_keepalive_interval(Some(interval))
             .http2_keepalive_timeout(Some(timeout));
         self.keep_alive = Some(KeepAlive { interval, timeout });
+        self.silence_timeout = Some(interval + timeout);
         self
     }
 
     /// Disables keepalive pings. If a client dies without closing its connection, the server keeps the connection and
     /// its node stream forever.
-    pub fn without_keep_alive(self) -> Self {
+    pub fn without_keep_alive(mut self) -> Self {
+        self.silence_timeout = None;
         self.configure(|server| server.http2_keepalive_interval(None))
     }
 

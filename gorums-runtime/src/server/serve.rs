@@ -214,6 +214,7 @@ impl Server {
             stall_timeout: router.stall_timeout(),
             grace: self.grace,
             keep_alive: self.keep_alive,
+            silence_timeout: self.silence_timeout,
         };
         // No connection outlives this future, however it ends.
         let close = policy.close.clone().drop_guard();

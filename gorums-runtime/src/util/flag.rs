@@ -22,6 +22,11 @@ impl Flag {
         self.is_set.store(false, Ordering::Release);
     }
 
+    /// Clears the flag, and returns whether it was set.
+    pub(crate) fn take(&self) -> bool {
+        self.is_set.swap(false, Ordering::AcqRel)
+    }
+
     pub(crate) fn is_set(&self) -> bool {
         self.is_set.load(Ordering::Acquire)
     }

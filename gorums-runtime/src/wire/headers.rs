@@ -1,5 +1,7 @@
 //! The method and header names of the node stream protocol.
 
+use std::time::Duration;
+
 use crate::rpc::MethodDescriptor;
 
 /// The gRPC service of node streams.
@@ -48,6 +50,16 @@ pub(crate) const FOLLOWS: &str = "gorums-follows";
 
 /// The header that negotiates the server's keepalive interval, and the metadata key of keepalive messages.
 pub(crate) const KEEP_ALIVE: &str = "gorums-keep-alive";
+
+/// The header by which a client offers the signals for streams that pass through an HTTP/2 proxy. A server that needs them
+/// answers with the interval of the client's keepalives.
+pub(crate) const PROXIED: &str = "gorums-proxied";
+
+/// The shortest interval in a [`PROXIED`] header.
+pub(crate) const MIN_CLIENT_KEEP_ALIVE: Duration = Duration::from_millis(100);
+
+/// The metadata key that tells a client behind a proxy that the server has sent GOAWAY.
+pub(crate) const GOAWAY: &str = "gorums-goaway";
 
 /// The metadata key of a head-of-line blocking notice. The value is the blocking call's number, a space, and its
 /// method.

@@ -25,8 +25,8 @@ pub(crate) use decode::{RpcStatus, StreamMessage, replace_entries};
 pub(crate) use encode::{CANCEL, END, MessageHeader, MethodName};
 pub(crate) use fields::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, RawMetadata};
 pub(crate) use headers::{
-    ACCEPTED, BLOCKED_NOTICE, CLIENT, EXTENSIONS, FAILURES, FLUSH, FLUSH_NAME, FOLLOWS, KEEP_ALIVE,
-    LANE_OF, LANE_PATH, LANES, PATH, SERVICE, STREAM,
+    ACCEPTED, BLOCKED_NOTICE, CLIENT, EXTENSIONS, FAILURES, FLUSH, FLUSH_NAME, FOLLOWS, GOAWAY,
+    KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MIN_CLIENT_KEEP_ALIVE, PATH, PROXIED, SERVICE, STREAM,
 };
 pub(crate) use ids::{
     CallNumber, ClientId, FROM_SERVER, HashCallNumber, StreamNumber, StreamNumbers,

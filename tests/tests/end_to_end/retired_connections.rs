@@ -22,12 +22,6 @@ use tonic::codegen::http::uri::PathAndQuery;
 /// An empty SETTINGS frame.
 const SETTINGS: &[u8] = b"\0\0\0\x04\0\0\0\0\0";
 
-/// RST_STREAM(REFUSED_STREAM) for stream 1.
-const REFUSED: &[u8] = b"\0\0\x04\x03\0\0\0\0\x01\0\0\0\x07";
-
-/// GOAWAY with last stream id 1.
-const GO_AWAY_AFTER_FIRST: &[u8] = b"\0\0\x08\x07\0\0\0\0\0\0\0\0\x01\0\0\0\0";
-
 /// GOAWAY with last stream id 0: no request was processed.
 const GO_AWAY: &[u8] = b"\0\0\x08\x07\0\0\0\0\0\0\0\0\0\0\0\0\0";
 
@@ -73,27 +67,24 @@ fn retiring(network: &Network, answer: &[u8]) -> ManagerBuilder {
 #[tokio::test(start_paused = true)]
 async fn unprocessed_request_is_retried_once() {
     on_both(async |transport| {
-        let refused = [REFUSED, GO_AWAY_AFTER_FIRST].concat();
-        for answer in [GO_AWAY, &refused] {
-            let mut cluster = Cluster::start_on(transport, 1);
-            let numbered = connect(retiring(&cluster.network, answer), Count(1)).await;
-            let node = numbered.nodes().next().expect("a node");
-            node.call(request(1)).await.expect("a reply");
-            settle().await;
-            assert_eq!(cluster.began_at(1), [1]);
+        let mut cluster = Cluster::start_on(transport, 1);
+        let numbered = connect(retiring(&cluster.network, GO_AWAY), Count(1)).await;
+        let node = numbered.nodes().next().expect("a node");
+        node.call(request(1)).await.expect("a reply");
+        settle().await;
+        assert_eq!(cluster.began_at(1), [1]);
 
-            let numbered = connect(retiring(&cluster.network, answer), Count(1)).await;
-            let node = numbered.nodes().next().expect("a node");
-            let mut client = node.client();
-            client.call(request(2)).await.expect("a reply");
-            let numbered = connect(retiring(&cluster.network, answer), Count(1)).await;
-            let node = numbered.nodes().next().expect("a node");
-            let mut client = node.client();
-            let replies = client.watch(request(3)).await.expect("a reply");
-            drop(replies);
-            settle().await;
-            assert_eq!(cluster.began_at(1), [2, 3]);
-        }
+        let numbered = connect(retiring(&cluster.network, GO_AWAY), Count(1)).await;
+        let node = numbered.nodes().next().expect("a node");
+        let mut client = node.client();
+        client.call(request(2)).await.expect("a reply");
+        let numbered = connect(retiring(&cluster.network, GO_AWAY), Count(1)).await;
+        let node = numbered.nodes().next().expect("a node");
+        let mut client = node.client();
+        let replies = client.watch(request(3)).await.expect("a reply");
+        drop(replies);
+        settle().await;
+        assert_eq!(cluster.began_at(1), [2, 3]);
     })
     .await;
 }

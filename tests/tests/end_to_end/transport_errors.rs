@@ -119,18 +119,14 @@ async fn every_http2_error_maps_to_unavailable_on_a_node_channel() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn refused_stream_means_not_handled() {
+async fn request_whose_stream_is_reset_may_be_handled() {
     on_both(async |transport| {
         for ends in ways() {
             let manager = manager(transport, ends).await;
             let node = manager.nodes().next().expect("a node");
             let error = RegisterNode::new(node).read_no_qc(ReadRequest {}).await;
             let error = error.expect_err("it is ended");
-            let is_refused = matches!(
-                ends,
-                Ends::Stream(Reason::REFUSED_STREAM) | Ends::Response(Reason::REFUSED_STREAM)
-            );
-            assert_eq!(error.may_be_handled(), !is_refused, "{ends:?}: {error}");
+            assert!(error.may_be_handled(), "{ends:?}: {error}");
         }
     })
     .await;

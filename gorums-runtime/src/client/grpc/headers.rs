@@ -5,6 +5,7 @@ use std::sync::Arc;
 use http::header::{CONTENT_TYPE, TE};
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri, Version};
+use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::client::{Grpc, GrpcService};
 use tonic::metadata::MetadataMap;
@@ -116,8 +117,9 @@ impl RequestHead {
         let mut channel = channels.channel();
         let ready = channel.ready().await;
         ready.map_err(|error| unavailable(error.into()))?;
+        let sent = Instant::now();
         let mut response = send(channel, self.request(body)).await?;
-        let server = channels.check_response(&mut response)?;
+        let server = channels.check_response(&mut response, sent)?;
         Ok((response, server))
     }
 

@@ -8,6 +8,7 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use futures::{Stream, TryFutureExt, TryStreamExt};
 use prost::Message;
+use tokio::time::Instant;
 use tonic::Status;
 use tonic::body::Body;
 
@@ -137,9 +138,10 @@ impl EncodedRequest {
             let frame = frame?;
             if let Some(h2_client) = channels.h2_client() {
                 let request = Arc::clone(&head);
+                let sent = Instant::now();
                 let response = h2_client.exchange(move || request.request(()), frame, notifier);
                 let mut response = response.await?;
-                let server = channels.check_response(&mut response)?;
+                let server = channels.check_response(&mut response, sent)?;
                 let bytes = response::reply(response, &head)
                     .await
                     .map_err(Failure::of(server))?;

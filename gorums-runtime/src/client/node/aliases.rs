@@ -2,6 +2,8 @@
 //!
 //! Each call counts a server once by itself. This module reports the fault, and recovers from it if DNS was stale. The client
 //! cannot tell which node is the wrong one, so both stay connected until their names resolve to other addresses.
+//!
+//! It also reports the opposite fault: one node that leads to several servers.
 
 use std::sync::{Arc, Weak};
 
@@ -9,9 +11,9 @@ use tokio::time::{Instant, sleep};
 use tonic::Status;
 
 use crate::client::node_state::NodeInfo;
-use crate::net::channel::Channels;
+use crate::net::channel::{Channels, ServerChange};
 use crate::net::dial::Backoff;
-use crate::observe::telemetry;
+use crate::observe::telemetry::{self, Throttle};
 use crate::util::Mutex;
 
 /// The nodes of one manager, for comparing their servers. Clones share them.
@@ -26,6 +28,7 @@ pub(super) struct AliasWatch {
     nodes: Aliases,
     /// Whether a task is running [`repair`](Self::repair).
     is_repairing: Mutex<bool>,
+    returns: Mutex<Throttle>,
 }
 
 impl Aliases {
@@ -35,15 +38,18 @@ impl Aliases {
             channels: channels.clone(),
             nodes: self.clone(),
             is_repairing: Mutex::new(false),
+            returns: Mutex::default(),
         });
         let weak = Arc::downgrade(&watch);
         let mut nodes = self.0.lock();
         nodes.retain(|node| node.strong_count() > 0);
         nodes.push(weak.clone());
-        channels.identify_servers(move || {
-            if let Some(node) = weak.upgrade()
-                && let Some(alias) = node.alias()
-            {
+        channels.identify_servers(move |change| {
+            let Some(node) = weak.upgrade() else { return };
+            if change == ServerChange::Returned {
+                node.report_several_servers();
+            }
+            if let Some(alias) = node.alias() {
                 let status = same_server(&alias.info, &node.info);
                 alias.report(&status);
                 node.report(&status);
@@ -75,6 +81,17 @@ impl AliasWatch {
             telemetry::same_server(self.info.id, status.message());
             self.info.fail(Instant::now(), status.clone());
             self.info.tasks.spawn(Arc::clone(self).repair());
+        }
+    }
+
+    /// Reports that the node leads to several servers, at most once a minute.
+    fn report_several_servers(&self) {
+        if self.returns.lock().record().is_some() {
+            let status = Status::failed_precondition(
+                "the node's address leads to several servers in turn, so quorums need not intersect; give each replica its own address, without a load balancer",
+            );
+            telemetry::several_servers(self.info.id, status.message());
+            self.info.fail(Instant::now(), status);
         }
     }
 

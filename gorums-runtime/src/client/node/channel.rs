@@ -8,6 +8,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use h2::Reason;
 use http_body::{Frame, SizeHint};
+use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOwned};
 use tonic::Status;
 use tonic::body::Body;
@@ -63,9 +64,10 @@ impl Service<http::Request<Body>> for NodeChannel {
         // Use the channel that was polled ready, and leave the clone behind.
         let channel = std::mem::replace(&mut self.channel, channel);
         async move {
+            let sent = Instant::now();
             let response = send(channel, request).await;
             let mut response = response.map_err(|status| lost(&node, status))?;
-            node.channels().check_response(&mut response)?;
+            node.channels().check_response(&mut response, sent)?;
             Ok(sanitize_response(
                 response,
                 Deadline::none(),

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDrop;
 use tonic::Status;
 
@@ -259,6 +260,7 @@ impl Driver {
         let OpenedStream {
             messages,
             keepalive,
+            own_keepalive,
             connection,
             server,
             is_extended,
@@ -280,6 +282,11 @@ impl Driver {
             self.info.connection.open();
         }
         let reverse = reverse.map(Arc::new);
+        let goaway_notice = CancellationToken::new();
+        let notice = goaway_notice.clone();
+        let goaway = async move {
+            notice.run_until_cancelled(goaway).await;
+        };
         let _drain_task =
             may_be_followed.then(|| self.drain_on_goaway(goaway, stream, reverse.clone()));
         let reader = Reader {
@@ -287,6 +294,8 @@ impl Driver {
             stream,
             messages,
             keepalive,
+            own_keepalive,
+            goaway_notice,
             connection,
             server,
             opened,
@@ -333,13 +342,16 @@ impl Driver {
             let next = driver.call_ids.streams().next();
             let needs_open = driver.state.lock().start_drain(stream, next);
             driver.open_if(needs_open);
-            poll_fn(|cx| match driver.state.lock().draining(stream) {
-                Some(draining) => draining.poll_idle(cx),
-                None => Poll::Ready(()),
-            })
-            .await;
-            if let Some(reverse) = reverse {
-                reverse.drain().await;
+            // The legacy protocol has no cancellations, and only a half-close marks the last request.
+            if !driver.info.messages.is_legacy {
+                poll_fn(|cx| match driver.state.lock().draining(stream) {
+                    Some(draining) => draining.poll_idle(cx),
+                    None => Poll::Ready(()),
+                })
+                .await;
+                if let Some(reverse) = reverse {
+                    reverse.drain().await;
+                }
             }
             if let Some(draining) = driver.state.lock().draining(stream) {
                 draining.queue.close();

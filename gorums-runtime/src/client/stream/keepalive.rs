@@ -1,15 +1,15 @@
-//! Detects streams that have gone silent.
+//! Detects streams that have gone silent, and keeps a stream alive behind a proxy.
 
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use http::{HeaderMap, HeaderValue};
-use tokio::time::Instant;
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tonic::Status;
 
 use crate::net::io::SilenceTimer;
 use crate::rpc::parse_grpc_timeout;
-use crate::wire::KEEP_ALIVE;
+use crate::wire::{GrpcFrame, KEEP_ALIVE, MIN_CLIENT_KEEP_ALIVE, MessageHeader, PROXIED};
 
 const MAX_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
@@ -50,5 +50,35 @@ impl KeepaliveMonitor {
         Poll::Ready(Status::unavailable(format!(
             "the node sent nothing for {silence:?}, although it agreed to send something every {interval:?}"
         )))
+    }
+}
+
+/// The timer of the client's own keepalives, which a server behind a proxy asks for.
+#[derive(Debug)]
+pub(super) struct KeepaliveSender(Interval);
+
+impl KeepaliveSender {
+    /// Starts the timer if the server's response `headers` ask for keepalives.
+    pub(super) fn negotiated(headers: &HeaderMap) -> Option<Self> {
+        let interval = parse_grpc_timeout(headers.get(PROXIED)?.to_str().ok()?)?;
+        let interval = interval.clamp(MIN_CLIENT_KEEP_ALIVE, MAX_INTERVAL);
+        let mut timer = interval_at(Instant::now() + interval, interval);
+        timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Some(Self(timer))
+    }
+
+    /// Returns a keepalive if one is due. It reports the bytes `received` on the stream.
+    pub(super) fn poll(&mut self, received: u64, cx: &mut Context<'_>) -> Option<GrpcFrame> {
+        let mut is_due = false;
+        while self.0.poll_tick(cx).is_ready() {
+            is_due = true;
+        }
+        let received = is_due.then(|| received.to_string())?;
+        let header = MessageHeader {
+            entry: Some((KEEP_ALIVE, &received)),
+            ..MessageHeader::default()
+        };
+        // Encoding fails only for oversized messages.
+        header.encode_empty().ok()
     }
 }

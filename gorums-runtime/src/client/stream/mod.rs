@@ -4,6 +4,7 @@ mod call_ids;
 mod draining;
 mod driver;
 mod fallback;
+mod final_status;
 mod flush;
 mod head_of_line;
 mod keepalive;

@@ -10,11 +10,13 @@ use http::header::{CONTENT_TYPE, TE};
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, Version};
 use http_body::Frame;
 use tokio::sync::{oneshot, watch};
+use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-use super::keepalive::{self, KeepaliveMonitor};
+use super::final_status::require_status;
+use super::keepalive::{self, KeepaliveMonitor, KeepaliveSender};
 use super::reconnect::{BackoffAction, StreamEnd, broken};
 use super::shared_state::SharedState;
 use crate::client::node_state::DISCONNECTED;
@@ -24,8 +26,8 @@ use crate::rpc::{Deadline, MessageSize, ServerId, status};
 use crate::util::Mutex;
 use crate::wire::{
     AttachReverse, CLIENT, ClientId, Compressor, Decompressor, EXTENSIONS, FOLLOWS,
-    InterleavedBody, KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MessageReader, PATH, QueueBody,
-    ReverseBody, STREAM, StreamNumber, legacy,
+    InterleavedBody, KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MessageReader, PATH, PROXIED,
+    QueueBody, ReverseBody, STREAM, StreamNumber, legacy,
 };
 
 /// Opens successive streams to one node.
@@ -57,6 +59,7 @@ pub(super) enum LaneSupport {
 pub(super) struct OpenedStream {
     pub(super) messages: MessageReader,
     pub(super) keepalive: KeepaliveMonitor,
+    pub(super) own_keepalive: Option<KeepaliveSender>,
     pub(super) connection: ConnectionHandle,
     pub(super) server: Option<ServerId>,
     /// Whether the node supports the extensions of the protocol.
@@ -159,12 +162,16 @@ impl Opener {
         if self.options.is_legacy {
             request = legacy::encode_request(request);
         }
+        let sent = Instant::now();
         let mut response = self
             .with_idle_timeout(send(channel, request), follows)
             .await
             .and_then(|response| response)
             .map_err(|status| self.refused(status))?;
-        let server = self.channels.check_response(&mut response).map_err(fails)?;
+        let server = self
+            .channels
+            .check_response(&mut response, sent)
+            .map_err(fails)?;
         if self.options.is_legacy {
             response = legacy::decode_response(response);
         }
@@ -184,11 +191,12 @@ impl Opener {
         *self.idle_timeout.lock() = keepalive.timeout();
         Ok(OpenedStream {
             messages: MessageReader::new(
-                body,
+                require_status(&head.headers, body),
                 self.options.max_message_size.max_stream_message_bytes(),
             )
             .with_decompressor(self.decompressor()),
             keepalive,
+            own_keepalive: KeepaliveSender::negotiated(&head.headers),
             // A lane opens one stream at a time, so the latest connection carries this one.
             connection: self.channels.connection(),
             server,
@@ -230,6 +238,7 @@ impl Opener {
         headers.insert(TE, HeaderValue::from_static("trailers"));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
         headers.insert(EXTENSIONS, HeaderValue::from_static("1"));
+        headers.insert(PROXIED, HeaderValue::from_static("1"));
         if let Some(process) = &self.lane_of {
             headers.insert(LANE_OF, process.header());
         }
@@ -357,6 +366,7 @@ impl ReverseStream {
         Ok(OpenedStream {
             messages: MessageReader::new(Body::new(until_gone), 0),
             keepalive: KeepaliveMonitor::negotiated(&HeaderMap::new()),
+            own_keepalive: None,
             connection: channels.connection(),
             is_extended: self.is_extended,
             may_be_followed: false,

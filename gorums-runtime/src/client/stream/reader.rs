@@ -3,21 +3,22 @@
 use std::error::Error;
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::{Poll, Waker};
+use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::driver::Driver;
-use super::keepalive::KeepaliveMonitor;
+use super::keepalive::{KeepaliveMonitor, KeepaliveSender};
 use super::reconnect::StreamEnd;
 use super::reverse::ReverseCalls;
 use super::state::Arrival;
 use crate::net::channel::ConnectionHandle;
 use crate::rpc::ServerId;
 use crate::wire::{
-    CANCEL, FROM_SERVER, MessageHeader, MessageReader, MethodName, Received, RpcStatus,
+    CANCEL, FROM_SERVER, GOAWAY, MessageHeader, MessageReader, MethodName, Received, RpcStatus,
     StreamMessage, StreamNumber,
 };
 
@@ -35,6 +36,9 @@ pub(super) struct Reader<'a> {
     pub(super) stream: StreamNumber,
     pub(super) messages: MessageReader,
     pub(super) keepalive: KeepaliveMonitor,
+    pub(super) own_keepalive: Option<KeepaliveSender>,
+    /// Cancelled when the server announces a GOAWAY inside the stream.
+    pub(super) goaway_notice: CancellationToken,
     pub(super) connection: ConnectionHandle,
     pub(super) server: Option<ServerId>,
     /// When the stream started sending requests.
@@ -58,20 +62,19 @@ impl Reader<'_> {
     async fn until_end(&mut self) -> Status {
         let (mut reads, mut bytes) = (0, 0);
         loop {
-            let Self {
-                messages,
-                keepalive,
-                ..
-            } = self;
             let mut is_silent = false;
-            let more = poll_fn(|cx| match messages.poll_more(cx) {
-                Poll::Pending => keepalive.poll(messages.received_at(), cx).map(|status| {
-                    // Another stream on this connection would be just as silent.
-                    self.connection.abort();
-                    is_silent = true;
-                    Err(status)
-                }),
-                more => more,
+            let more = poll_fn(|cx| {
+                self.send_keepalive_if_due(cx);
+                let received_at = self.messages.received_at();
+                match self.messages.poll_more(cx) {
+                    Poll::Pending => self.keepalive.poll(received_at, cx).map(|status| {
+                        // Another stream on this connection would be just as silent.
+                        self.connection.abort();
+                        is_silent = true;
+                        Err(status)
+                    }),
+                    more => more,
+                }
             });
             let more = more.await;
             // Only a local status has a source.
@@ -105,6 +108,19 @@ impl Reader<'_> {
         }
     }
 
+    #[inline]
+    fn send_keepalive_if_due(&mut self, cx: &mut Context<'_>) {
+        if let Some(sender) = &mut self.own_keepalive
+            && let Some(frame) = sender.poll(self.messages.bytes(), cx)
+        {
+            let mut state = self.driver.state.lock();
+            // After a half-close, it would stay in the queue and look like an unsent request.
+            if state.queue().stream() != self.stream || !state.queue().is_closed() {
+                state.notify(self.stream, &frame);
+            }
+        }
+    }
+
     /// Delivers the messages that have arrived. The caller must wake the calls left in `woken`.
     fn deliver_all(&mut self) -> Result<(), Status> {
         let Self {
@@ -114,6 +130,7 @@ impl Reader<'_> {
             reverse,
             replied,
             woken,
+            goaway_notice,
             ..
         } = self;
         let mut arrival = Arrival {
@@ -136,6 +153,10 @@ impl Reader<'_> {
                 } else if let Err(status) = reverse.take(messages.last()) {
                     reject_last(driver, *stream, messages, &status);
                 }
+                continue;
+            }
+            if message.number() == 0 && message.has(GOAWAY) {
+                goaway_notice.cancel();
                 continue;
             }
             *replied |= driver.deliver(&message, &arrival, woken);

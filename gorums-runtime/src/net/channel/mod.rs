@@ -3,10 +3,12 @@
 mod h2_client;
 mod retry;
 mod sanitize;
+mod servers;
 mod tonic_channel;
 
 pub(crate) use retry::send;
 pub(crate) use sanitize::sanitize_response;
+pub(crate) use servers::ServerChange;
 pub(crate) use tonic_channel::Channel;
 
 use std::io;
@@ -23,13 +25,13 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use self::h2_client::{H2Client, MAX_RESET_STREAMS};
+use self::servers::Servers;
 use crate::net::dial::{ConnectionOptions, PrefacedIo, Reconnector};
 use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::{Address, Deadline, ExpectedPeer, NodeAddress, ServerId, Transport, status};
 use crate::util::{Flag, MAX_TIMER, Mutex, RwLock, Tasks, debug_fields};
 
-/// The number of servers that a node remembers.
-const MAX_SERVERS: usize = 8;
+type OnServerChange = dyn Fn(ServerChange) + Send + Sync;
 
 /// The channels to one node. Clones share them, even after the node's address changes.
 #[derive(Clone, Debug)]
@@ -38,7 +40,7 @@ pub(crate) struct Channels(Arc<Inner>);
 struct Inner {
     target: RwLock<Arc<Target>>,
     /// Called when a different server answers than before. Instance ids are ignored unless it is set.
-    on_new_server: Arc<OnceLock<Box<dyn Fn() + Send + Sync>>>,
+    on_new_server: Arc<OnceLock<Box<OnServerChange>>>,
 }
 
 debug_fields!(Inner, |it| (it.target));
@@ -49,22 +51,7 @@ struct Target {
     /// A separate connection for bulk transfers, so that they do not block `channel`. Created on first use.
     bulk: OnceLock<Channel>,
     endpoint: Endpoint,
-    /// The servers that have answered with an instance id, latest first.
-    servers: Arc<Mutex<Vec<ServerId>>>,
-}
-
-impl Target {
-    /// Records an answer of `server`, and returns whether another server answered last.
-    fn record_server(&self, server: ServerId) -> bool {
-        let mut servers = self.servers.lock();
-        if servers.first() == Some(&server) {
-            return false;
-        }
-        servers.retain(|&known| known != server);
-        servers.truncate(MAX_SERVERS - 1);
-        servers.insert(0, server);
-        true
-    }
+    servers: Arc<Mutex<Servers>>,
 }
 
 impl Channels {
@@ -103,7 +90,10 @@ impl Channels {
     }
 
     /// Starts to identify the node's server, and calls `on_new_server` whenever a different one answers.
-    pub(crate) fn identify_servers(&self, on_new_server: impl Fn() + Send + Sync + 'static) {
+    pub(crate) fn identify_servers(
+        &self,
+        on_new_server: impl Fn(ServerChange) + Send + Sync + 'static,
+    ) {
         self.0.on_new_server.get_or_init(|| Box::new(on_new_server));
     }
 
@@ -112,8 +102,8 @@ impl Channels {
     pub(crate) fn servers(&self) -> Vec<ServerId> {
         let target = self.target();
         let has_several = target.endpoint.attempts.has_several_addresses();
-        let count = if has_several { MAX_SERVERS } else { 1 };
-        target.servers.lock().iter().take(count).copied().collect()
+        let count = if has_several { usize::MAX } else { 1 };
+        target.servers.lock().ids().take(count).collect()
     }
 
     /// Resolves the node's name, and aborts the connections to addresses that it no longer has.
@@ -198,11 +188,13 @@ impl Channels {
     }
 
     /// Checks that a response is gRPC and comes from the expected node and cluster. Returns the server's id, if known.
+    /// `sent` must not be later than the time at which the request was sent.
     ///
     /// A wrong identity also aborts the connections, since a new one may reach the right node.
     pub(crate) fn check_response<B>(
         &self,
         response: &mut http::Response<B>,
+        sent: Instant,
     ) -> Result<Option<ServerId>, Status> {
         if let Some(status) = status::from_http(response.status(), response.headers()) {
             return Err(status);
@@ -216,8 +208,8 @@ impl Channels {
             return Ok(None);
         };
         // Responses of the server's other services have no instance id.
-        if server.is_some_and(|new| target.record_server(new)) {
-            on_new_server();
+        if let Some(change) = server.and_then(|id| target.servers.lock().record(id, sent)) {
+            on_new_server(change);
         }
         Ok(server)
     }

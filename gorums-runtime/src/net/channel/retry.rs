@@ -1,6 +1,6 @@
 //! Transparent retries (gRFC A6) of requests that the node did not process.
 //!
-//! GOAWAY and REFUSED_STREAM guarantee that a request reached no handler, so a retry preserves at-most-once delivery.
+//! A request above a GOAWAY's last stream id reached no handler, so a retry preserves at-most-once delivery.
 
 use std::error::Error;
 use std::pin::Pin;

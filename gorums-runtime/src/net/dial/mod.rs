@@ -2,6 +2,7 @@
 
 mod backoff;
 mod connector;
+mod first_ack;
 mod happy_eyeballs;
 mod options;
 mod preface;

@@ -3,6 +3,13 @@
 /// The bytes that a client sends before its first frame.
 pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
+/// The first frame of a gorums-rs client: SETTINGS with only the unassigned parameter `0xf02a`. Every peer must ignore that
+/// parameter (RFC 9113, section 6.5.2), and an HTTP/2 proxy does not forward it.
+pub(crate) const FIRST_SETTINGS: &[u8] =
+    &[0, 0, 6, SETTINGS, 0, 0, 0, 0, 0, 0xf0, 0x2a, 0, 0, 0, 1];
+
+pub(crate) const SETTINGS_ACK: &[u8] = &[0, 0, 0, SETTINGS, ACK, 0, 0, 0, 0];
+
 /// The size of a frame header: length (3 bytes), type, flags and stream id (4 bytes).
 const HEADER_BYTES: usize = 9;
 

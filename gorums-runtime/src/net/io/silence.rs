@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::frames::{ACK, FrameScanner, SETTINGS, UNASSIGNED};
+use super::frames::{ACK, FrameScanner, SETTINGS, SETTINGS_ACK, UNASSIGNED};
 use crate::rpc::{Deadline, DeadlineTimer};
 use crate::util::Flag;
 
@@ -19,7 +19,6 @@ use crate::util::Flag;
 const MAX_SILENT_INTERVALS: u32 = 3;
 
 const EMPTY_SETTINGS: &[u8] = &[0, 0, 0, SETTINGS, 0, 0, 0, 0, 0];
-const SETTINGS_ACK: &[u8] = &[0, 0, 0, SETTINGS, ACK, 0, 0, 0, 0];
 
 /// A timer that expires after three silent intervals.
 #[derive(Debug)]

@@ -133,6 +133,11 @@ pub(crate) fn same_server(id: NodeId, error: &str) {
     tracing::warn!(target: TARGET, { gorums.node.id = id.get(), error = &*escape(error) }, "nodes_share_server");
 }
 
+/// Warns that node `id` leads to several servers.
+pub(crate) fn several_servers(id: NodeId, error: &str) {
+    tracing::warn!(target: TARGET, { gorums.node.id = id.get(), error }, "node_has_several_servers");
+}
+
 /// Warns that `address` could not be resolved, so the node's id is derived from its name.
 pub(crate) fn unresolved(address: &str, reason: &str) {
     tracing::warn!(

@@ -60,6 +60,7 @@
 //! | `shutdown_incomplete` | `WARN` | a member stops with unfinished requests to its peers |
 //! | `node_name_unresolved` | `WARN` | a manager that [connects lazily](crate::ManagerBuilder::connect_lazy) cannot resolve the name of a node without an id |
 //! | `nodes_share_server` | `WARN` | two nodes of a manager lead to the same server; once for each node |
+//! | `node_has_several_servers` | `WARN` | a server answers for a node again after another one has, as behind a load balancer; at most once a minute |
 //! | `node_id_claimed_again` | `WARN` | two processes claim the same member id; at most once a minute. The older process loses the id, retries with back-off, and emits the event too |
 //! | `node_id_refused` | `WARN` | a server rejects a client whose certificate does not prove the id that it claims |
 //! | `tls_handshake_failed` | `WARN` | a client's handshake fails, or only one side uses TLS. Clients that send nothing, such as a load balancer's port checks, are not reported |
@@ -94,8 +95,8 @@ pub(crate) use event::claim_refused;
 pub(crate) use event::{
     Throttle, accept_failed, blocked, claimed_again, connection_limit_reached, failed,
     handler_blocks_stream, handler_panicked, handshake_failed, micros, orphan_limit_reached,
-    peer_connected, peer_lost, replied, reply_events_enabled, same_server, shutdown_incomplete,
-    unresolved,
+    peer_connected, peer_lost, replied, reply_events_enabled, same_server, several_servers,
+    shutdown_incomplete, unresolved,
 };
 pub(crate) use span::{CallSpan, handler_failed, handler_span};
 

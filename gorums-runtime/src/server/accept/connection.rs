@@ -14,11 +14,11 @@ use tonic::body::Body;
 use tonic::transport::server::Connected;
 
 use super::{AcceptedConnection, Origin};
-use crate::net::io::{Http2Io, IoBudget, KeepAlive, PREFACE};
+use crate::net::io::{FIRST_SETTINGS, Http2Io, IoBudget, KeepAlive, PREFACE};
 use crate::observe::telemetry;
 use crate::rpc::{Deadline, DeadlineTimer, Side};
 use crate::server::limits::RejectDelay;
-use crate::server::peer::{DrainExpired, address};
+use crate::server::peer::{Hop, address};
 use crate::util::PollOnWake;
 use crate::wire::{LANE_PATH, PATH, legacy};
 
@@ -38,6 +38,8 @@ pub(crate) struct ServerConnection {
     handshake: Option<(DeadlineTimer, Cancelled)>,
     /// Bytes of the HTTP/2 preface read so far.
     read: usize,
+    /// How many bytes match the opening of a gorums-rs client so far. `None` once the outcome is known.
+    matched: Option<usize>,
     /// Expires when the grace period after the GOAWAY ends.
     drain_timer: Option<DeadlineTimer>,
     /// Expires when a write has been blocked for the stall timeout. `None` while no write is blocked.
@@ -63,6 +65,8 @@ pub(crate) struct ClosePolicy {
     pub(crate) stall_timeout: Duration,
     /// `None` if pings are off, or hyper enforces their timeout.
     pub(crate) keep_alive: Option<KeepAlive>,
+    /// How long a client behind a proxy may be silent.
+    pub(crate) silence_timeout: Option<Duration>,
     /// How long clients may stay on a connection after its GOAWAY, and how long a close lingers.
     pub(crate) grace: Duration,
 }
@@ -80,12 +84,17 @@ impl ServerConnection {
             info: ConnectionInfo {
                 origin: accepted.origin,
                 io_budget: connection.budget().clone(),
-                drain_expired: DrainExpired::default(),
+                hop: Hop {
+                    grace: policy.grace,
+                    silence_timeout: policy.silence_timeout,
+                    ..Hop::default()
+                },
                 refused: RejectDelay::default(),
             },
             closed: PollOnWake::new(cancelled(&policy.close)),
             handshake: Some((after(policy.handshake_timeout), stopping)),
             read: 0,
+            matched: Some(0),
             connection,
             drain_timer: None,
             stalled: None,
@@ -102,7 +111,7 @@ impl ServerConnection {
             .take_if(|it| it.poll_unpin(cx).is_ready())
             .is_some()
         {
-            self.info.drain_expired.0.cancel();
+            self.info.hop.drain_expired.cancel();
         }
         let handshake_aborted = self.handshake.as_mut().is_some_and(|(timer, stopping)| {
             timer.poll_unpin(cx).is_ready() || stopping.poll_unpin(cx).is_ready()
@@ -128,6 +137,9 @@ impl ServerConnection {
         self.poll_open(cx)?;
         if self.handshake.is_some() {
             return Poll::Pending;
+        }
+        if self.info.hop.progress.take() {
+            self.stalled = None;
         }
         let stalled = &mut self.stalled;
         let stalled = stalled.get_or_insert_with(|| after(self.policy.stall_timeout));
@@ -156,6 +168,21 @@ impl ServerConnection {
                 Poll::Pending
             }
             _ => Poll::Ready(()),
+        }
+    }
+
+    /// Compares the connection's first bytes with those of a gorums-rs client.
+    fn detect_direct(&mut self, bytes: &[u8]) {
+        let Some(matched) = self.matched.take() else {
+            return;
+        };
+        let expected = PREFACE.iter().chain(FIRST_SETTINGS).skip(matched);
+        if expected.zip(bytes).all(|(expected, byte)| expected == byte) {
+            if matched + bytes.len() >= PREFACE.len() + FIRST_SETTINGS.len() {
+                self.info.hop.is_direct.set();
+            } else {
+                self.matched = Some(matched + bytes.len());
+            }
         }
     }
 
@@ -194,7 +221,7 @@ impl Connected for ServerConnection {
 pub(crate) struct ConnectionInfo {
     origin: Origin,
     io_budget: IoBudget,
-    drain_expired: DrainExpired,
+    hop: Hop,
     refused: RejectDelay,
 }
 
@@ -205,7 +232,7 @@ impl ConnectionInfo {
         let extensions = request.extensions_mut();
         if let Some(info) = extensions.remove::<Self>() {
             if is_node_stream {
-                extensions.insert(info.drain_expired);
+                extensions.insert(info.hop);
                 extensions.insert(info.refused);
             }
             (info.origin)(extensions);
@@ -225,6 +252,7 @@ impl AsyncRead for ServerConnection {
         let before = buffer.filled().len();
         let outcome = Pin::new(&mut self.connection).poll_read(cx, buffer);
         let read = &buffer.filled()[before..];
+        self.detect_direct(read);
         self.on_read(read);
         outcome
     }
@@ -262,6 +290,7 @@ impl AsyncWrite for ServerConnection {
             connection.poll_write_vectored(cx, bytes)
         });
         if !was_draining && self.connection.has_sent_goaway() {
+            self.info.hop.goaway.cancel();
             self.drain_timer = Some(after(self.policy.grace));
         }
         written

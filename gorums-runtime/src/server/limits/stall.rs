@@ -39,6 +39,11 @@ pub(crate) trait ResponseSource: Send + 'static {
         false
     }
 
+    /// Returns whether the client has reported progress since the last call. A proxy's buffers hide that from HTTP/2.
+    fn take_progress(&mut self) -> bool {
+        false
+    }
+
     /// Drops all unsent data. The next frame must be the trailers, because a message may have been cut off.
     fn abort(&mut self, status: Status);
 }
@@ -137,8 +142,10 @@ async fn abort_on_stall<S: ResponseSource>(state: Weak<Mutex<State<S>>>, timeout
         tokio::time::sleep(interval).await;
         let Some(state) = state.upgrade() else { return };
         let mut state = state.lock();
+        let has_progressed = state.source.take_progress();
         match &mut state.checks_without_progress {
             None => {}
+            Some(checks) if has_progressed => *checks = 1,
             Some(checks @ ..STALL_CHECKS) => *checks += 1,
             Some(_) => {
                 state.unsent = Bytes::new();

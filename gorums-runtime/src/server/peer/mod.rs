@@ -2,11 +2,13 @@
 
 mod auth;
 mod clients;
+mod hop;
 mod id_registry;
 
 pub(crate) use auth::{Member, Members, NonMember};
 pub use clients::Clients;
 pub(crate) use clients::ConnectedClient;
+pub(crate) use hop::Hop;
 pub(crate) use id_registry::{Process, Registration};
 
 use std::net::SocketAddr;
@@ -14,7 +16,6 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 use http::Extensions;
-use tokio_util::sync::CancellationToken;
 use tonic::Request;
 use tonic::metadata::MetadataMap;
 use tonic::transport::server::TcpConnectInfo;
@@ -86,10 +87,6 @@ impl Peer {
         })
     }
 }
-
-/// Request extension that is cancelled when the grace period after the connection's GOAWAY ends.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct DrainExpired(pub(crate) CancellationToken);
 
 /// Returns the remote address of a request, if it arrived over TCP.
 pub(crate) fn address(extensions: &Extensions) -> Option<SocketAddr> {

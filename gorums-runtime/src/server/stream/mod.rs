@@ -1,10 +1,12 @@
 //! The server's end of a node stream.
 
+mod ageing;
 mod backlog;
 mod dispatch;
 mod head_of_line;
 mod keepalive;
 mod ordering;
+mod proxied;
 mod response_body;
 mod scheduler;
 mod service;

@@ -10,6 +10,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
 use super::keepalive::KeepAlive;
+use super::proxied::Proxied;
 use crate::net::io::MAX_FRAME_BYTES;
 use crate::server::limits::{
     MAX_UNCHUNKED_BYTES, PolledFrame, QuotaGuard, ResponseSource, trailers,
@@ -27,6 +28,8 @@ pub(super) struct Outgoing {
     pub(super) ended: CancellationToken,
     /// Counts the stream against its client's limits.
     pub(super) quota: QuotaGuard,
+    /// Set if the stream passes through a proxy, and its client supports the signals for that.
+    pub(super) proxied: Option<Proxied>,
     /// Counts the stream as open, for shutdown and metrics.
     pub(super) _open: TaskTrackerToken,
 }
@@ -74,10 +77,14 @@ impl StreamResponse {
     }
 
     fn poll_data(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        let data = self
-            .outgoing
-            .poll_messages(cx)
-            .map(|it| it.map(WholeMessages::into_bytes));
+        let proxied = self.outgoing.proxied.as_mut();
+        let data = match proxied.and_then(|it| it.poll_notice(cx)) {
+            Some(notice) => Poll::Ready(Some(notice)),
+            None => self
+                .outgoing
+                .poll_messages(cx)
+                .map(|it| it.map(WholeMessages::into_bytes)),
+        };
         let Some(keep_alive) = &mut self.keep_alive else {
             return data;
         };
@@ -105,6 +112,9 @@ impl ResponseSource for StreamResponse {
             State::Ending => None,
             State::Ended => return Poll::Ready(None),
         };
+        if let Some((proxied, data)) = self.outgoing.proxied.as_ref().zip(data.as_ref()) {
+            proxied.progress.record_sent(data.len());
+        }
         let frame = match data {
             Some(data) if self.is_legacy => Frame::data(legacy::encode(&data)?),
             Some(data) => Frame::data(data),
@@ -118,6 +128,11 @@ impl ResponseSource for StreamResponse {
 
     fn probes_client(&self) -> bool {
         self.keep_alive.is_some()
+    }
+
+    fn take_progress(&mut self) -> bool {
+        let proxied = self.outgoing.proxied.as_ref();
+        proxied.is_some_and(|it| it.progress.take())
     }
 
     fn abort(&mut self, status: Status) {

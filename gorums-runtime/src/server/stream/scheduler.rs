@@ -243,6 +243,14 @@ impl Scheduler {
             && self.running == 0
     }
 
+    /// Returns whether any request is queued or running, apart from running reply streams.
+    pub(super) fn is_busy(&self) -> bool {
+        let released = self.released.0.state.lock();
+        let current = self.current.iter().map(|running| &running.context);
+        let mut running = current.chain(released.contexts.values());
+        !self.backlog.is_empty() || running.any(|it| !it.method().streams_replies())
+    }
+
     /// Releases the ordering guard to the client's next stream, if this one has no more requests to start.
     #[inline]
     pub(super) fn release_ordering(&mut self) {

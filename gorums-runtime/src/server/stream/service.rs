@@ -16,9 +16,11 @@ use tonic::metadata::MetadataMap;
 use tonic::server::NamedService;
 use tonic::{Request, Status};
 
+use super::ageing::Ageing;
 use super::dispatch::{MakeHandler, Methods};
 use super::keepalive::{self, KeepAlive};
 use super::ordering::{ClientName, NamedClients, StreamName};
+use super::proxied::Proxied;
 use super::response_body::{Outgoing, StreamResponse};
 use super::session::Session;
 use crate::client::stream::{ReverseServer, ReverseSession, ReverseStream};
@@ -31,12 +33,14 @@ use crate::server::handler::ServerShared;
 #[cfg(feature = "metrics")]
 use crate::server::limits::AddressQuotas;
 use crate::server::limits::{ChunkedBody, RejectDelay, Reservation};
-use crate::server::peer::{CallbackNode, Clients, Member, Peer, Process, Registration, address};
+use crate::server::peer::{
+    CallbackNode, Clients, Hop, Member, Peer, Process, Registration, address,
+};
 use crate::util::{debug_fields, delayable, parse_decimal};
 use crate::wire::{
     ACCEPTED, CLIENT, Capacity, Compressor, Decompressor, EXTENSIONS, FOLLOWS, InterleavedBody,
-    KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MessageReader, PATH, Queue, QueueBody, ReverseBody,
-    SERVICE, STREAM, legacy,
+    KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MessageReader, PATH, PROXIED, Queue, QueueBody,
+    ReverseBody, SERVICE, STREAM, legacy,
 };
 
 /// The gRPC service that serves replica methods on node streams.
@@ -145,7 +149,15 @@ impl NodeStreams {
                 .insert(CallbackNode::Own(client.node.clone()));
         }
         let is_reverse = head.extensions.remove::<Reverse>().is_some();
-        let drain_expired = head.extensions.remove().unwrap_or_default();
+        let hop: Option<Hop> = head.extensions.remove();
+        let ageing = Ageing::new(hop.as_ref(), requested.extended, requested.may_be_proxied);
+        let proxied = hop
+            .filter(|_| requested.may_be_proxied)
+            .and_then(|hop| Proxied::new(&hop));
+        let body = match &proxied {
+            Some(proxied) => proxied.monitor(body),
+            None => body,
+        };
         let (peer, ()) = Peer::of(Request::from_parts(headers, head.extensions, ()));
         let requests = MessageReader::new(
             body,
@@ -177,7 +189,8 @@ impl NodeStreams {
             error: Arc::clone(&error),
             gone,
             stop: self.stop.clone(),
-            drain_expired,
+            ageing,
+            progress: proxied.as_ref().map(|it| Arc::clone(&it.progress)),
             is_reverse,
         };
         let session = session.run(requests, Reservation::new(&quota.backlog, 0));
@@ -188,6 +201,7 @@ impl NodeStreams {
             error,
             ended,
             quota,
+            proxied,
             _open: self.open.token(),
         };
         Ok((requested, outgoing))
@@ -199,9 +213,14 @@ impl NodeStreams {
         let (requested, outgoing) = self.start_session(request)?;
         let keep_alive = requested.keep_alive.map(KeepAlive::new).transpose()?;
         let keep_alive_header = keep_alive.as_ref().map(KeepAlive::header);
+        let stall_timeout = self.shared.limits.stall_timeout;
+        let proxied_header = outgoing
+            .proxied
+            .as_ref()
+            .and_then(|it| it.header(stall_timeout));
         let budget = Arc::clone(&outgoing.quota.unread);
         let source = StreamResponse::new(outgoing, keep_alive, is_legacy);
-        let body = ChunkedBody::new(source, &budget, self.shared.limits.stall_timeout);
+        let body = ChunkedBody::new(source, &budget, stall_timeout);
         let mut response = http::Response::new(Body::new(body));
         let headers = response.headers_mut();
         let grpc = HeaderValue::from_static("application/grpc");
@@ -215,6 +234,9 @@ impl NodeStreams {
         self.decompressor.announce(headers);
         if let Some(keep_alive_header) = keep_alive_header {
             headers.insert(KEEP_ALIVE, keep_alive_header);
+        }
+        if let Some(proxied_header) = proxied_header {
+            headers.insert(PROXIED, proxied_header);
         }
         if is_legacy {
             legacy::adapt_headers(headers);
@@ -309,6 +331,8 @@ struct StreamHeaders {
     accepts_calls: bool,
     /// Whether the client supports the protocol extensions.
     extended: bool,
+    /// Whether the client supports the signals for streams that pass through a proxy.
+    may_be_proxied: bool,
     /// The stream's name, if the client gave one.
     name: Option<StreamName>,
     /// The client name of the process's default lane, if this stream is another lane.
@@ -348,6 +372,7 @@ impl StreamHeaders {
         Ok(Self {
             accepts_calls: node_id == Some(ANONYMOUS_NODE_ID),
             extended: headers.contains_key(EXTENSIONS),
+            may_be_proxied: headers.contains_key(EXTENSIONS) && headers.contains_key(PROXIED),
             name: client
                 .zip(stream)
                 .map(|(client, number)| StreamName { client, number }),

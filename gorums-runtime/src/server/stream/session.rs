@@ -11,19 +11,21 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 
+use super::ageing::{Ageing, Departure, Verdict};
 use super::backlog::{Backlog, QueuedRequest, Request};
 use super::dispatch::{Call, MethodEntry, Methods};
 use super::ordering::StreamEntry;
+use super::proxied::Progress;
 use super::scheduler::Scheduler;
 use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor};
 use crate::server::handler::{Context, ReplyEncoder, ServerShared, failure, reply};
 use crate::server::limits::Reservation;
-use crate::server::peer::{ConnectedClient, DrainExpired, Peer, Registration};
+use crate::server::peer::{ConnectedClient, Peer, Registration};
 use crate::server::request::panicked_before_handler;
 use crate::util::{Panicked, PollOnWake};
 use crate::wire::{
-    BLOCKED_NOTICE, CANCEL, CallNumber, FLUSH, FLUSH_NAME, FOLLOWS, FROM_SERVER, MessageHeader,
-    MessageReader, MethodName, Payload, Queue, Received, ReplyTo, StreamMessage,
+    BLOCKED_NOTICE, CANCEL, CallNumber, FLUSH, FLUSH_NAME, FOLLOWS, FROM_SERVER, KEEP_ALIVE,
+    MessageHeader, MessageReader, MethodName, Payload, Queue, Received, ReplyTo, StreamMessage,
 };
 
 /// Max steps before the session yields to other tasks. Most requests take two.
@@ -51,8 +53,9 @@ pub(super) struct Session {
     pub(super) gone: CancellationToken,
     /// Cancelled when the server shuts down.
     pub(super) stop: CancellationToken,
-    /// Cancelled when the connection has had a GOAWAY and the grace period is over.
-    pub(super) drain_expired: DrainExpired,
+    pub(super) ageing: Ageing,
+    /// Set if the client sends keepalives.
+    pub(super) progress: Option<Arc<Progress>>,
     /// Whether the session runs in a client and serves its server's calls.
     pub(super) is_reverse: bool,
 }
@@ -155,10 +158,18 @@ impl Session {
                     self.refuse(std::mem::take(&mut scheduler.backlog))?;
                 }
                 Pause::DrainExpired => {
-                    // A client that has moved to a newer stream ends this one itself. Its last requests may still be
-                    // held back by flow control.
-                    scheduler.is_rejecting = !scheduler.is_last && !self.is_superseded();
-                    end.set(PollOnWake::new(self.next_end(true, false)));
+                    let departure = match scheduler.is_last || self.is_superseded() {
+                        _ if scheduler.closed => Departure::HalfClosed,
+                        true => Departure::Moved,
+                        false => Departure::Staying,
+                    };
+                    scheduler.is_rejecting |= departure == Departure::Staying;
+                    let may_expire = match self.ageing.check(departure, scheduler.is_busy()) {
+                        Verdict::End if scheduler.closed => return Ok(()),
+                        Verdict::End => return Err(self.rejection()),
+                        verdict => verdict == Verdict::CheckAgain,
+                    };
+                    end.set(PollOnWake::new(self.next_end(true, may_expire)));
                 }
                 Pause::Gone => return Err(self.gone()),
             }
@@ -193,7 +204,7 @@ impl Session {
             biased;
             () = self.gone.cancelled() => Pause::Gone,
             () = self.stop.cancelled(), if may_stop => Pause::Stopped,
-            () = self.drain_expired.0.cancelled(), if may_expire => Pause::DrainExpired,
+            () = self.ageing.until_check(), if may_expire => Pause::DrainExpired,
         }
     }
 
@@ -315,6 +326,9 @@ impl Session {
                 scheduler.is_last = true;
                 // Reverse calls have no half-close of their own that could end the session.
                 scheduler.is_rejecting |= self.is_reverse;
+            }
+            Received::Message(message) if self.is_control(&message, KEEP_ALIVE) => {
+                self.progress.iter().for_each(|it| it.record(&message));
             }
             Received::Message(message) => self.accept(message, received_at, scheduler)?,
             Received::TooLarge(reply, bytes) if self.is_reply(&reply) => {

@@ -34,7 +34,6 @@ impl Checker<'_> {
             self.scenario.has(Feature::LegacyProtocol) && call.plan.kind.streams_replies();
         let outlasts_connection =
             never_ends && self.scenario.has(Feature::ConnectionAgeing) && run.is_some();
-        let is_left_behind = run.is_none() && self.is_left_behind(error);
         let is_planned = match error.code() {
             PLANNED_FAILURE => return has_ended(RunEnd::Failed),
             Code::Internal => return has_ended(RunEnd::Panicked),
@@ -43,7 +42,6 @@ impl Checker<'_> {
             Code::Unavailable => {
                 self.may_miss_handover(call, run.is_some())
                     || Exception::Legacy.waives(Ends, outlasts_connection)
-                    || Exception::AgedConnection.waives(Graceful, is_left_behind)
             }
             Code::DeadlineExceeded => self.has_expired(call, call.ended()) || self.may_lag(call),
             Code::Cancelled => self.has_expired(call, call.ended()) || self.is_abandoned(call),
@@ -61,16 +59,6 @@ impl Checker<'_> {
             || self
                 .causes(call, node, call.ended())
                 .any(|cause| !(cause == Cause::GracefulRestart && is_owed_reply))
-    }
-
-    /// Returns whether `error` rejects the request of a legacy client at the end of a connection's grace period. Such a
-    /// client does not reconnect in time.
-    fn is_left_behind(&self, error: &NodeError) -> bool {
-        self.scenario.has(Feature::LegacyProtocol)
-            && error
-                .status()
-                .message()
-                .ends_with("the stream was closed after a GOAWAY")
     }
 
     /// Returns whether `call` may end without hearing from its nodes.
@@ -101,11 +89,6 @@ impl Checker<'_> {
         };
         let expires = |expiry| self.expires_unhandled(id, call, node, expiry);
 
-        let is_left_behind = self.history.reports.iter().any(|report| {
-            (report.process, report.error.node_id()) == (call.process, node)
-                && report.time >= call.started
-                && self.is_left_behind(&report.error)
-        });
         // Once a later call has reached the node, no later event can explain the loss.
         let overtaken_at = self.overtaken_at(id, call, node).unwrap_or(Duration::MAX);
 
@@ -113,7 +96,6 @@ impl Checker<'_> {
             || self.is_cut_off(call, node, overtaken_at)
             || self.is_duplicate(call, node)
             || self.may_miss_handover(call, false)
-            || Exception::AgedConnection.waives(Graceful, is_left_behind)
             || Exception::Thrifty.waives(Graceful, plan.is_thrifty)
             || Exception::CancelledStraggler.waives(
                 Graceful,
@@ -282,7 +264,7 @@ impl Checker<'_> {
     /// Returns whether `node` may handle `call` after the `later` one.
     pub(super) fn explains_overtaking(&self, call: &Call, later: &Call, node: NodeId) -> bool {
         let causes = || self.causes(call, node, later.started);
-        let may_reconnect = self.scenario.has(Feature::ConnectionAgeing) || causes().count() > 0;
+        let may_reconnect = causes().count() > 0;
         Exception::NodeAddedAgain.waives(Order, causes().any(|it| it == Cause::NodeRemoval))
             || Exception::Legacy.waives(
                 Order,

@@ -1,0 +1,69 @@
+//! The servers that have answered at one node's address.
+
+use tokio::time::Instant;
+
+use crate::rpc::ServerId;
+
+/// The number of servers that a node remembers.
+const MAX_SERVERS: usize = 8;
+
+/// The servers that have answered with an instance id, latest first.
+#[derive(Debug, Default)]
+pub(super) struct Servers(Vec<Seen>);
+
+#[derive(Debug)]
+struct Seen {
+    id: ServerId,
+    /// The time of its first answer, or of its latest return.
+    since: Instant,
+    /// When another server first answered a request that was sent after `since`.
+    replaced: Option<Instant>,
+}
+
+/// A change of the server that answers for a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ServerChange {
+    /// Another server answered last, as after a restart.
+    Other,
+    /// A server answered a request that was sent after another server had replaced it. An instance id does not survive a
+    /// restart, so both are running.
+    Returned,
+}
+
+impl Servers {
+    /// Records the answer of `id` to a request that was `sent` then. Only the order of requests counts, because a server
+    /// that shuts down still answers its calls after its successor has started.
+    pub(super) fn record(&mut self, id: ServerId, sent: Instant) -> Option<ServerChange> {
+        for other in self
+            .0
+            .iter_mut()
+            .filter(|it| it.id != id && it.since <= sent)
+        {
+            other.replaced.get_or_insert_with(Instant::now);
+        }
+        let new = || Seen {
+            id,
+            since: Instant::now(),
+            replaced: None,
+        };
+        let Some(index) = self.0.iter().position(|it| it.id == id) else {
+            self.0.truncate(MAX_SERVERS - 1);
+            self.0.insert(0, new());
+            return Some(ServerChange::Other);
+        };
+        self.0[..=index].rotate_right(1);
+        if self.0[0].replaced.is_some_and(|replaced| replaced <= sent) {
+            self.0[0] = new();
+            return Some(ServerChange::Returned);
+        }
+        (index > 0).then_some(ServerChange::Other)
+    }
+
+    pub(super) fn ids(&self) -> impl Iterator<Item = ServerId> {
+        self.0.iter().map(|it| it.id)
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.0.clear();
+    }
+}

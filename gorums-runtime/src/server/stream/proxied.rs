@@ -1,0 +1,181 @@
+//! The signals inside a node stream that stand in for those of HTTP/2 behind a proxy.
+//!
+//! A proxy answers pings itself, keeps a GOAWAY to itself, and hides a slow reader's progress behind its buffers.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::FutureExt;
+use http::HeaderValue;
+use http_body::Frame;
+use tokio::time::Instant;
+use tokio_util::sync::WaitForCancellationFutureOwned;
+use tonic::Status;
+use tonic::body::Body;
+
+use crate::net::io::{MAX_FRAME_BYTES, SilenceTimer};
+use crate::server::peer::Hop;
+use crate::util::{Flag, PollOnWake, parse_decimal};
+use crate::wire::{GOAWAY, KEEP_ALIVE, MIN_CLIENT_KEEP_ALIVE, MessageHeader, StreamMessage};
+
+const MAX_INTERVAL: Duration = Duration::from_secs(60 * 60);
+
+/// The number of keepalives that a client sends within each timeout.
+const KEEPALIVES_PER_TIMEOUT: u32 = 3;
+
+/// The least progress that restarts the stall timeout. A direct client must accept a chunk of this size too.
+const MIN_PROGRESS_BYTES: u64 = MAX_FRAME_BYTES as u64;
+
+/// The response's state for a stream that passes through a proxy.
+#[derive(Debug)]
+pub(super) struct Proxied {
+    /// `None` once the notice is sent.
+    goaway: Option<PollOnWake<Pin<Box<WaitForCancellationFutureOwned>>>>,
+    silence_timeout: Option<Duration>,
+    pub(super) progress: Arc<Progress>,
+}
+
+impl Proxied {
+    /// Returns `None` if the connection is direct.
+    pub(super) fn new(hop: &Hop) -> Option<Self> {
+        (!hop.is_direct.is_set()).then(|| Self {
+            goaway: Some(PollOnWake::new(Box::pin(
+                hop.goaway.clone().cancelled_owned(),
+            ))),
+            silence_timeout: hop.silence_timeout,
+            progress: Arc::new(Progress {
+                connection: Arc::clone(&hop.progress),
+                ..Progress::default()
+            }),
+        })
+    }
+
+    /// Returns the header value that tells the client how often to send a keepalive.
+    pub(super) fn header(&self, stall_timeout: Duration) -> Option<HeaderValue> {
+        let timeout = stall_timeout.min(self.silence_timeout.unwrap_or(Duration::MAX));
+        let millis = interval(timeout).min(MAX_INTERVAL).as_millis();
+        HeaderValue::try_from(format!("{millis}m")).ok()
+    }
+
+    /// Makes the request `body` fail when the client has gone silent.
+    pub(super) fn monitor(&self, body: Body) -> Body {
+        match self.silence_timeout {
+            Some(timeout) => Body::new(MonitoredBody {
+                body,
+                timer: SilenceTimer::new(interval(timeout)),
+                received_at: Instant::now(),
+            }),
+            None => body,
+        }
+    }
+
+    /// Returns the GOAWAY notice when it is due.
+    pub(super) fn poll_notice(&mut self, cx: &mut Context<'_>) -> Option<Bytes> {
+        self.goaway.take_if(|it| it.poll_unpin(cx).is_ready())?;
+        let header = MessageHeader {
+            entry: Some((GOAWAY, "")),
+            ..MessageHeader::default()
+        };
+        // Encoding fails only for oversized messages.
+        let frame = header.encode_empty().ok()?;
+        Some(Bytes::copy_from_slice(frame.as_slice()))
+    }
+}
+
+fn interval(timeout: Duration) -> Duration {
+    (timeout / KEEPALIVES_PER_TIMEOUT).max(MIN_CLIENT_KEEP_ALIVE)
+}
+
+/// The part of a response that has reached the client, according to its keepalives.
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    sent: AtomicU64,
+    received: AtomicU64,
+    stream: Flag,
+    connection: Arc<Flag>,
+}
+
+impl Progress {
+    pub(super) fn record_sent(&self, bytes: usize) {
+        self.sent.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Records the count in a client's `keepalive`. A client cannot gain time by claiming more than was sent.
+    pub(super) fn record(&self, keepalive: &StreamMessage<'_>) {
+        let claimed = keepalive.entries().value_of(KEEP_ALIVE);
+        let claimed: u64 = claimed.and_then(parse_decimal).unwrap_or(0);
+        let received = claimed.min(self.sent.load(Ordering::Relaxed));
+        if received >= self.received.load(Ordering::Relaxed) + MIN_PROGRESS_BYTES {
+            self.received.store(received, Ordering::Relaxed);
+            self.stream.set();
+            self.connection.set();
+        }
+    }
+
+    /// Returns whether the client has made progress since the last call.
+    pub(super) fn take(&self) -> bool {
+        self.stream.take()
+    }
+}
+
+/// A request body with a timeout. That runs only while the session waits for input, so backpressure cannot trigger it.
+struct MonitoredBody {
+    body: Body,
+    timer: SilenceTimer,
+    received_at: Instant,
+}
+
+impl http_body::Body for MonitoredBody {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let this = &mut *self;
+        let frame = Pin::new(&mut this.body).poll_frame(cx);
+        if frame.is_ready() {
+            this.received_at = Instant::now();
+            return frame;
+        }
+        ready!(this.timer.poll(this.received_at, cx));
+        let message = format!("the client sent nothing for {:?}", this.timer.timeout());
+        // With this code, the session also drops the queued replies.
+        Poll::Ready(Some(Err(Status::aborted(message))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::PREFIX_BYTES;
+
+    #[test]
+    fn only_a_whole_chunk_of_sent_bytes_counts_as_progress() {
+        let progress = Progress::default();
+        progress.record_sent(3 * MIN_PROGRESS_BYTES as usize);
+        for (claimed, counts) in [
+            (MIN_PROGRESS_BYTES - 1, false),
+            (MIN_PROGRESS_BYTES, true),
+            (MIN_PROGRESS_BYTES + 1, false),
+            (0, false),
+            (u64::MAX / 2, true),
+            (u64::MAX, false),
+        ] {
+            let claimed = claimed.to_string();
+            let header = MessageHeader {
+                entry: Some((KEEP_ALIVE, &claimed)),
+                ..MessageHeader::default()
+            };
+            let frame = header.encode_empty().expect("it is small");
+            let bytes = Bytes::copy_from_slice(&frame.as_slice()[PREFIX_BYTES..]);
+            progress.record(&StreamMessage::decode(&bytes, &bytes).expect("it decodes"));
+            assert_eq!(progress.take(), counts, "{claimed}");
+        }
+    }
+}
