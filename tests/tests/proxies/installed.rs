@@ -62,6 +62,9 @@ async fn window_for_requests_has_megabytes() {
             .header("te", "trailers");
         let sent = sender.send_request(head.body(()).expect("valid"), false);
         let (_response, mut body) = sent.expect("a stream");
+        // HAProxy enlarges the connection's window when the first data arrives.
+        let sent = body.send_data(Bytes::from_static(&[0]), false);
+        sent.expect("it is open");
         body.reserve_capacity(8 << 20);
         while body.capacity() < 4 << 20 {
             let granted = soon("a larger window", poll_fn(|cx| body.poll_capacity(cx))).await;
