@@ -1,9 +1,9 @@
 //! Streams whose server connection reaches its maximum age.
 
 use gorums_runtime::{Manager, Server};
-use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedNode};
-use tests::numbered_replica::{Cluster, Event, request, wish};
+use tests::numbered::{Request, Wish};
+use tests::numbered_replica::{Cluster, request, wish};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
@@ -91,22 +91,52 @@ async fn reply_stream_does_not_keep_an_unaware_client_past_the_grace_period() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn other_handlers_of_an_unaware_client_get_one_more_grace_period() {
-    let mut cluster = Cluster::start(0);
-    let (_manager, node) = unaware(&cluster, false).await;
-    let long_poll = node.concurrent_call(wish(1, Wish::Cancelled)).start();
-    let slow = node.call(wish(2, Wish::Wait)).start();
-    let queued = node.call(request(3)).start();
-    sleep(19 * SECOND).await;
-    cluster.gate.open();
-    slow.await.expect("a reply");
-    queued.await.expect("a reply");
-    sleep(2 * SECOND).await;
-    node.call(request(4)).await.expect("a new stream");
-    long_poll.await.expect_err("its stream has ended");
-    let cancelled = Event::Ended {
-        replica: 1,
-        number: 1,
+async fn accepted_requests_of_an_unaware_client_are_handled_however_late() {
+    for is_legacy in [false, true] {
+        let mut cluster = Cluster::start(0);
+        let (_manager, node) = unaware(&cluster, is_legacy).await;
+        let slow = node.call(wish(1, Wish::Wait)).start();
+        for number in 2..=21 {
+            node.unicast(request(number)).await.expect("it is sent");
+        }
+        let queued = node.call(request(22)).start();
+        sleep(100 * SECOND).await;
+        cluster.gate.open();
+        slow.await.expect("a reply");
+        queued.await.expect("a reply");
+        sleep(SECOND).await;
+        node.call(request(23)).await.expect("a new stream");
+        assert_eq!(cluster.began_at(1), Vec::from_iter(1..=23));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn next_stream_of_a_slow_reader_does_not_queue_behind_the_old_one() {
+    // The proxy's socket holds 20 s of replies.
+    let proxy = Proxy {
+        front: link().with_rate(1_600_000).with_buffer(4 << 20),
+        back: link().with_rate(16_000_000),
+        ..Proxy::new()
     };
-    assert!(cluster.past_events().contains(&cancelled));
+    let server = Server::new(Cluster::start(0).router(1))
+        .grace(120 * SECOND)
+        .configure(|server| server.max_connection_age(2 * SECOND));
+    let (_manager, node) = connect(proxy.start([server])).await;
+    let mut calls = Vec::new();
+    for number in 0..72 {
+        let size = if number < 12 { 1_000_000 } else { 0 };
+        calls.push(
+            node.call(Request {
+                size,
+                ..request(number)
+            })
+            .start(),
+        );
+        if size == 0 {
+            sleep(SECOND).await;
+        }
+    }
+    for call in calls {
+        call.await.expect("a reply");
+    }
 }

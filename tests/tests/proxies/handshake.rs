@@ -1,12 +1,14 @@
 //! The client's half of the HTTP/2 preface.
 
+use std::io;
 use std::sync::Arc;
 
 use gorums_runtime::Server;
+use gorums_runtime::testing::Socket;
 use tests::numbered::Request;
 use tests::numbered_replica::{Cluster, request};
 use tests::on_both;
-use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, copy_bidirectional, split};
 
 use crate::mock::{client, link, serve};
 use crate::{SECOND, connect};
@@ -29,13 +31,60 @@ async fn client_sends_its_settings_before_it_has_heard_from_the_server() {
                 });
             });
             let (_manager, node) = connect(builder.transport(transport)).await;
-            // The reply needs the frame size that h2 announces later. The pause makes the client probe the connection.
+            // The reply needs the frame size that h2 announces. The pause makes the client probe the connection.
             for _ in 0..2 {
                 let size = 200_000;
                 let reply = node.call(Request { size, ..request(1) }).await;
                 assert_eq!(reply.expect("a reply").padding.len(), size as usize);
                 tokio::time::sleep(60 * SECOND).await;
             }
+        }
+    })
+    .await;
+}
+
+/// Relays a connection, and drops every SETTINGS acknowledgement after the server's first. Go's net/http may answer
+/// several SETTINGS frames with one.
+async fn acknowledge_once(client: Socket, server: Socket) -> io::Result<()> {
+    const SETTINGS_ACK: [u8; 9] = [0, 0, 0, 4, 1, 0, 0, 0, 0];
+    let (mut from_client, mut to_client) = split(client);
+    let (mut from_server, mut to_server) = split(server);
+    tokio::spawn(async move { copy(&mut from_client, &mut to_server).await });
+    let mut has_acknowledged = false;
+    loop {
+        let mut header = [0; 9];
+        from_server.read_exact(&mut header).await?;
+        let mut payload =
+            vec![0; u32::from_be_bytes([0, header[0], header[1], header[2]]) as usize];
+        from_server.read_exact(&mut payload).await?;
+        if header != SETTINGS_ACK || !std::mem::replace(&mut has_acknowledged, true) {
+            to_client
+                .write_all(&[&header[..], &payload].concat())
+                .await?;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_acknowledgement_applies_the_clients_settings() {
+    on_both(async |transport| {
+        for window in [None, Some(100_000), Some(30 << 20)] {
+            let accept = serve(Server::new(Cluster::start(0).router(1)));
+            let mut builder = client(link(), move |socket| {
+                let (near, far) = link().connect();
+                accept(far);
+                tokio::spawn(acknowledge_once(socket, near));
+            });
+            if window.is_some() {
+                builder = builder.endpoint(move |_, it| it.initial_stream_window_size(window));
+            }
+            let (_manager, node) = connect(builder.transport(transport)).await;
+            let large = Request {
+                size: 3 << 20,
+                ..request(1)
+            };
+            node.call(large.clone()).await.expect("a reply");
+            node.client().call(large).await.expect("a reply");
         }
     })
     .await;

@@ -284,8 +284,12 @@ impl Driver {
         let reverse = reverse.map(Arc::new);
         let goaway_notice = CancellationToken::new();
         let notice = goaway_notice.clone();
+        let channels = self.opener.channels.clone();
         let goaway = async move {
-            notice.run_until_cancelled(goaway).await;
+            if notice.run_until_cancelled(goaway).await.is_none() {
+                // On the same connection to the proxy, the next stream would queue behind this one's replies.
+                channels.disconnect();
+            }
         };
         let _drain_task =
             may_be_followed.then(|| self.drain_on_goaway(goaway, stream, reverse.clone()));

@@ -21,7 +21,7 @@ use tokio::task::JoinSet;
 use tonic::{ConnectError, Status};
 
 use super::retry::{TransparentRetry, with_delivery};
-use crate::net::dial::Reconnector;
+use crate::net::dial::{Opening, Reconnector};
 use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::status::{self, ConnectionClosed};
 use crate::rpc::{Deadline, SendNotifier};
@@ -234,8 +234,8 @@ debug_fields!(H2Client, |it| (it.0.origin));
 
 /// Connects with the same settings as a tonic channel, and spawns the connection task.
 async fn connect(attempts: Reconnector, window: Window, tasks: Tasks) -> Connected {
-    let connection = attempts.connect().await.map_err(connect_error)?;
-    let (requests, connection) = h2::client::Builder::new()
+    let mut builder = h2::client::Builder::new();
+    builder
         .initial_window_size(window.stream())
         .initial_connection_window_size(window.connection())
         .max_frame_size(MAX_FRAME_BYTES)
@@ -244,10 +244,14 @@ async fn connect(attempts: Reconnector, window: Window, tasks: Tasks) -> Connect
         .initial_max_send_streams(INITIAL_MAX_STREAMS)
         .max_concurrent_reset_streams(MAX_RESET_STREAMS)
         .max_local_error_reset_streams(None)
-        .enable_push(false)
-        .handshake(connection)
-        .await
-        .map_err(connect_error)?;
+        .enable_push(false);
+    let recorded = builder.clone();
+    let opening = Opening::of(move |pipe| async move {
+        let (_requests, connection) = recorded.handshake::<_, Bytes>(pipe).await?;
+        connection.await
+    });
+    let connection = attempts.connect(&opening).await.map_err(connect_error)?;
+    let (requests, connection) = builder.handshake(connection).await.map_err(connect_error)?;
     // Connection errors surface through the calls.
     tasks.spawn(async move { drop(connection.await) });
     Ok(requests)

@@ -26,7 +26,7 @@ use tonic::Status;
 
 use self::h2_client::{H2Client, MAX_RESET_STREAMS};
 use self::servers::Servers;
-use crate::net::dial::{ConnectionOptions, PrefacedIo, Reconnector};
+use crate::net::dial::{ConnectionOptions, Opening, PrefacedIo, Reconnector};
 use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::{Address, Deadline, ExpectedPeer, NodeAddress, ServerId, Transport, status};
 use crate::util::{Flag, MAX_TIMER, Mutex, RwLock, Tasks, debug_fields};
@@ -327,7 +327,7 @@ impl Endpoint {
             h2_client.ready().await?;
             return Ok(self.connect_lazy());
         }
-        let (service, retired) = self.service(Some(Arc::clone(&self.main)));
+        let (service, retired) = self.service(&self.endpoint, Some(Arc::clone(&self.main)));
         let channel = self.endpoint.connect_with_connector(service).await;
         let channel = channel.map_err(|error| status::unavailable(error.into()))?;
         Ok(self.channels(Channel::new(channel, retired)))
@@ -340,7 +340,7 @@ impl Endpoint {
 
     /// Returns a channel that connects when it is first used.
     fn channel_lazy(&self) -> Channel {
-        let (service, retired) = self.service(Some(Arc::clone(&self.main)));
+        let (service, retired) = self.service(&self.endpoint, Some(Arc::clone(&self.main)));
         Channel::new(self.endpoint.connect_with_connector_lazy(service), retired)
     }
 
@@ -350,7 +350,7 @@ impl Endpoint {
         if let Some(window) = self.bulk_window {
             endpoint = with_window(endpoint, window);
         }
-        let (service, retired) = self.service(None);
+        let (service, retired) = self.service(&endpoint, None);
         Channel::new(endpoint.connect_with_connector_lazy(service), retired)
     }
 
@@ -369,21 +369,25 @@ impl Endpoint {
         }
     }
 
-    /// Returns a connector for tonic that reports to `main`, and the retirement signal of its latest connection. With
+    /// Returns a connector for `endpoint` that reports to `main`, and the retirement signal of its latest connection. With
     /// `None`, its connections are for bulk transfers.
     fn service(
         &self,
+        endpoint: &tonic::transport::Endpoint,
         main: Option<Arc<MainConnection>>,
-    ) -> (impl ConnectService, watch::Sender<CancellationToken>) {
-        let attempts = self.attempts.clone();
+    ) -> (
+        impl ConnectService + use<>,
+        watch::Sender<CancellationToken>,
+    ) {
+        let (attempts, opening) = (self.attempts.clone(), opening(endpoint.clone()));
         let latest = watch::Sender::new(CancellationToken::new());
         let signal = latest.clone();
         let service = tower::service_fn(move |_: http::Uri| {
             let retired = CancellationToken::new();
             latest.send_replace(retired.clone());
-            let (attempts, main) = (attempts.clone(), main.clone());
+            let (attempts, opening, main) = (attempts.clone(), opening.clone(), main.clone());
             async move {
-                let connection = attempts.connect().await?.notify_retired(retired);
+                let connection = attempts.connect(&opening).await?.notify_retired(retired);
                 Ok(TokioIo::new(match main {
                     Some(main) => {
                         *main.abort.lock() = Arc::downgrade(connection.abort_signal());
@@ -396,6 +400,20 @@ impl Endpoint {
         });
         (service, signal)
     }
+}
+
+/// Returns the first bytes that a channel of `endpoint` sends on a connection.
+fn opening(endpoint: tonic::transport::Endpoint) -> Opening {
+    Opening::of(move |pipe| async move {
+        let mut pipe = Some(TokioIo::new(pipe));
+        let connector = tower::service_fn(move |_: http::Uri| {
+            let used = || io::Error::from(io::ErrorKind::NotConnected);
+            std::future::ready(pipe.take().ok_or_else(used))
+        });
+        if let Ok(_channel) = endpoint.connect_with_connector(connector).await {
+            std::future::pending().await
+        }
+    })
 }
 
 fn with_window(endpoint: tonic::transport::Endpoint, window: Window) -> tonic::transport::Endpoint {

@@ -120,9 +120,9 @@ impl Dial {
     }
 
     /// Resolves the node's name, and returns the first connection that completes the HTTP/2 preface.
-    pub(super) async fn connect(&self) -> io::Result<Established> {
+    pub(super) async fn connect(&self, opening: &[u8]) -> io::Result<Established> {
         let stage = Stage::default();
-        let connecting = tokio::time::timeout(self.timeout, self.race(&stage)).await;
+        let connecting = tokio::time::timeout(self.timeout, self.race(opening, &stage)).await;
         connecting.unwrap_or_else(|_| Err(stage.timed_out(self.timeout)))
     }
 
@@ -132,14 +132,14 @@ impl Dial {
     }
 
     /// Races the IP addresses. Each starts when the previous one fails, or after [`ATTEMPT_DELAY`].
-    async fn race(&self, stage: &Stage) -> io::Result<Established> {
+    async fn race(&self, opening: &[u8], stage: &Stage) -> io::Result<Established> {
         let addresses = self.resolver.resolve(&self.node.address).await?;
         let several = addresses.len() > 1;
         let mut addresses = self.sort_addresses(addresses).into_iter();
         let mut racing = FuturesUnordered::new();
         let mut failure = None;
         while let Some(address) = addresses.next() {
-            racing.push(async move { (address, self.connect_to(address, stage).await) });
+            racing.push(async move { (address, self.connect_to(address, opening, stage).await) });
             let is_last = addresses.len() == 0;
             let mut attempt_delay = Box::pin(sleep(ATTEMPT_DELAY));
             while !racing.is_empty() {
@@ -206,7 +206,12 @@ impl Dial {
     }
 
     /// Connects to `address`, and performs the TLS handshake and the HTTP/2 preface.
-    async fn connect_to(&self, address: SocketAddr, stage: &Stage) -> io::Result<Established> {
+    async fn connect_to(
+        &self,
+        address: SocketAddr,
+        opening: &[u8],
+        stage: &Stage,
+    ) -> io::Result<Established> {
         let connection = self.connector.connect(address).await?;
         stage.reach(Stage::TLS);
         let proved = ProvedIdentity::default();
@@ -218,7 +223,7 @@ impl Dial {
         stage.reach(Stage::HTTP2);
         let connection = Http2Io::new(connection, Side::Client, self.keep_alive);
         Ok(Established {
-            connection: PrefacedIo::handshake(connection).await?,
+            connection: PrefacedIo::handshake(connection, opening).await?,
             address,
             proved,
         })

@@ -2,8 +2,8 @@
 
 mod backoff;
 mod connector;
-mod first_ack;
 mod happy_eyeballs;
+mod opening;
 mod options;
 mod preface;
 mod reconnect;
@@ -12,6 +12,7 @@ mod resolver;
 pub use backoff::Backoff;
 pub(crate) use backoff::BackoffState;
 pub(crate) use connector::Connector;
+pub(crate) use opening::Opening;
 pub(crate) use options::{ConnectionOptions, EndpointHook};
 pub(crate) use preface::PrefacedIo;
 pub(crate) use reconnect::Reconnector;

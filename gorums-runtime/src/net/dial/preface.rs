@@ -1,10 +1,9 @@
 //! A connection that has completed the HTTP/2 preface.
 
-use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -13,8 +12,7 @@ use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::first_ack::{FirstAck, has_frame};
-use crate::net::io::{BulkTransfer, FIRST_SETTINGS, Http2Io, PREFACE};
+use crate::net::io::{BulkTransfer, DIRECT_MARKER, Http2Io, frame_len};
 use crate::net::tls::TlsError;
 use crate::util::Flag;
 
@@ -28,14 +26,13 @@ const TLS_ALERT: u8 = 0x15;
 const MAX_READ_AHEAD_BYTES: usize = 4096;
 
 /// A connection on which the server has responded to the HTTP/2 preface. h2 still performs its own handshake, so this
-/// type discards h2's preface and replays the server's first bytes. h2's SETTINGS frame becomes the client's second.
+/// type discards h2's preface and SETTINGS frame, and replays the server's first bytes.
 pub(crate) struct PrefacedIo {
     connection: Http2Io,
-    /// The bytes of h2's preface that remain to be discarded.
+    /// The bytes of h2's preface and SETTINGS frame that remain to be discarded.
     preface_to_skip: usize,
     /// The bytes that were received before HTTP/2 took the connection over.
     unread: Vec<u8>,
-    first_ack: FirstAck,
     abort: Arc<Flag>,
     /// Set if the connection is dedicated to bulk transfers.
     bulk: Option<BulkTransfer>,
@@ -46,16 +43,14 @@ pub(crate) struct PrefacedIo {
 }
 
 impl PrefacedIo {
-    /// Sends the preface and waits for the server's SETTINGS. Fails if the node closes the connection or uses another
+    /// Sends the client's `opening` and waits for the server's SETTINGS. Fails if the node closes the connection or uses another
     /// protocol.
     ///
     /// h2 then learns the server's limit on concurrent streams before it opens one. A stream over that limit would be
     /// refused, and could not be retried.
-    pub(super) async fn handshake(mut connection: Http2Io) -> io::Result<Self> {
+    pub(super) async fn handshake(mut connection: Http2Io, opening: &[u8]) -> io::Result<Self> {
         let written = async {
-            connection
-                .write_all(&[PREFACE, FIRST_SETTINGS].concat())
-                .await?;
+            connection.write_all(opening).await?;
             connection.flush().await
         };
         let written = written.await;
@@ -76,42 +71,27 @@ impl PrefacedIo {
             (_, [TLS_ALERT]) => return Err(refused(TlsError::Required)),
             _ => return Err(refused(NotHttp2)),
         }
-        let mut io = Self {
+        let mut unread = first.to_vec();
+        while frame_len(&unread).is_none_or(|len| unread.len() < len) {
+            if connection.read_buf(&mut unread).await.map_err(explain)? == 0 {
+                return Err(closed());
+            }
+        }
+        Ok(Self {
             connection,
-            preface_to_skip: PREFACE.len(),
-            unread: Vec::new(),
-            first_ack: FirstAck::default(),
+            preface_to_skip: opening.len() - DIRECT_MARKER.len(),
+            unread,
             abort: Arc::default(),
             bulk: None,
             on_goaway: None,
             retired: None,
-        };
-        io.first_ack.filter(&first, &mut io.unread);
-        while !has_frame(&io.unread) {
-            if poll_fn(|cx| io.poll_read_ahead(cx))
-                .await
-                .map_err(explain)?
-                == 0
-            {
-                return Err(closed());
-            }
-        }
-        Ok(io)
-    }
-
-    /// Reads into `unread`. Returns the number of bytes received, which is 0 at the end of the stream.
-    fn poll_read_ahead(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
-        let mut buffer = [0; MAX_READ_AHEAD_BYTES];
-        let mut buffer = ReadBuf::new(&mut buffer);
-        ready!(Pin::new(&mut self.connection).poll_read(cx, &mut buffer))?;
-        self.first_ack.filter(buffer.filled(), &mut self.unread);
-        Poll::Ready(Ok(buffer.filled().len()))
+        })
     }
 
     /// Reads ahead to find out whether the node has closed the connection or sent a GOAWAY. Does not wait.
     pub(super) fn is_usable(&mut self) -> bool {
         while self.unread.len() < MAX_READ_AHEAD_BYTES {
-            match unconstrained(poll_fn(|cx| self.poll_read_ahead(cx))).now_or_never() {
+            match unconstrained(self.connection.read_buf(&mut self.unread)).now_or_never() {
                 Some(Ok(1..)) => {}
                 Some(_) => return false,
                 None => break,
@@ -167,30 +147,23 @@ impl AsyncRead for PrefacedIo {
         if self.abort.is_set() {
             return Poll::Ready(Err(aborted()));
         }
-        while self.unread.is_empty() {
-            let is_done = if self.first_ack.is_removed {
-                let read = Pin::new(&mut self.connection).poll_read(cx, buffer);
-                read.map_ok(|()| true)
-            } else {
-                self.poll_read_ahead(cx).map_ok(|received| received == 0)
-            };
-            if self.connection.has_received_goaway() {
-                self.retired = None;
-                if let Some(on_goaway) = self.on_goaway.take() {
-                    on_goaway.send_replace(());
-                }
-            }
-            if is_done.is_pending() && self.abort.poll_set(cx).is_ready() {
-                return Poll::Ready(Err(aborted()));
-            }
-            if ready!(is_done)? {
-                return Poll::Ready(Ok(()));
+        if !self.unread.is_empty() {
+            let mut unread = std::mem::take(&mut self.unread);
+            self.unread = unread.split_off(unread.len().min(buffer.remaining()));
+            buffer.put_slice(&unread);
+            return Poll::Ready(Ok(()));
+        }
+        let read = Pin::new(&mut self.connection).poll_read(cx, buffer);
+        if self.connection.has_received_goaway() {
+            self.retired = None;
+            if let Some(on_goaway) = self.on_goaway.take() {
+                on_goaway.send_replace(());
             }
         }
-        let mut unread = std::mem::take(&mut self.unread);
-        self.unread = unread.split_off(unread.len().min(buffer.remaining()));
-        buffer.put_slice(&unread);
-        Poll::Ready(Ok(()))
+        if read.is_pending() && self.abort.poll_set(cx).is_ready() {
+            return Poll::Ready(Err(aborted()));
+        }
+        read
     }
 }
 

@@ -12,6 +12,7 @@ use tokio_util::task::AbortOnDrop;
 
 use super::backoff::{Backoff, BackoffState};
 use super::happy_eyeballs::{Dial, Established};
+use super::opening::Opening;
 use super::options::ConnectionOptions;
 use super::preface::PrefacedIo;
 use crate::net::tls::TlsError;
@@ -74,14 +75,14 @@ impl Reconnector {
     }
 
     /// Opens a connection. During back-off, returns the last attempt's error instead.
-    pub(crate) async fn connect(&self) -> io::Result<PrefacedIo> {
+    pub(crate) async fn connect(&self, opening: &Opening) -> io::Result<PrefacedIo> {
         loop {
             let allowed = self.0.state.lock().backoff.check();
             // tonic polls an attempt only while a call waits for it, so this one may have failed long ago.
             allowed.map_err(|cause| io::Error::new(cause.kind(), SharedError(cause)))?;
             // For the same reason, a connection may have been unattended for long. A fresh one is not checked, because a
             // node that closes each connection at once would then be redialled without a back-off.
-            if let Some((mut connection, established)) = self.attempt().await?
+            if let Some((mut connection, established)) = self.attempt(opening.clone()).await?
                 && (established.elapsed() < MAX_UNCHECKED_AGE || connection.is_usable())
             {
                 return Ok(connection);
@@ -91,11 +92,11 @@ impl Reconnector {
 
     /// Dials in a separate task, so that the attempt finishes even if this future is no longer polled. Returns
     /// the connection and the time at which it was established, or `None` if the attempt fails.
-    async fn attempt(&self) -> io::Result<Option<(PrefacedIo, Instant)>> {
+    async fn attempt(&self, opening: Opening) -> io::Result<Option<(PrefacedIo, Instant)>> {
         let (sender, outcome) = oneshot::channel();
         let attempts = self.clone();
         let _attempt = AbortOnDrop::new(self.0.tasks.spawn(async move {
-            let outcome = attempts.0.dial.connect().await;
+            let outcome = async { attempts.0.dial.connect(&opening.bytes().await?).await }.await;
             let connection = outcome.map_err(|cause| attempts.fail(cause)).ok();
             let connection = connection.map(|established| attempts.succeed(established));
             // Fails only if the node was dropped.

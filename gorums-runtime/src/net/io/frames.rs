@@ -3,15 +3,14 @@
 /// The bytes that a client sends before its first frame.
 pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// The first frame of a gorums-rs client: SETTINGS with only the unassigned parameter `0xf02a`. Every peer must ignore that
-/// parameter (RFC 9113, section 6.5.2), and an HTTP/2 proxy does not forward it.
-pub(crate) const FIRST_SETTINGS: &[u8] =
-    &[0, 0, 6, SETTINGS, 0, 0, 0, 0, 0, 0xf0, 0x2a, 0, 0, 0, 1];
+/// The first parameter in the SETTINGS of a gorums-rs client: the unassigned `0xf02a`. Every peer must ignore it (RFC 9113,
+/// section 6.5.2), and an HTTP/2 proxy does not forward it.
+pub(crate) const DIRECT_MARKER: &[u8] = &[0xf0, 0x2a, 0, 0, 0, 1];
 
-pub(crate) const SETTINGS_ACK: &[u8] = &[0, 0, 0, SETTINGS, ACK, 0, 0, 0, 0];
+pub(super) const SETTINGS_ACK: &[u8] = &[0, 0, 0, SETTINGS, ACK, 0, 0, 0, 0];
 
 /// The size of a frame header: length (3 bytes), type, flags and stream id (4 bytes).
-const HEADER_BYTES: usize = 9;
+pub(crate) const HEADER_BYTES: usize = 9;
 
 // Frame types.
 const HEADERS: u8 = 1;
@@ -25,6 +24,12 @@ pub(super) const UNASSIGNED: u8 = 0x2a;
 // Frame flags.
 pub(super) const ACK: u8 = 1;
 const END_HEADERS: u8 = 4;
+
+/// Returns the size of the first frame in `bytes` with its header, if that header is complete.
+pub(crate) fn frame_len(bytes: &[u8]) -> Option<usize> {
+    let &[a, b, c, ..] = bytes.first_chunk::<HEADER_BYTES>()?;
+    Some(HEADER_BYTES + u32::from_be_bytes([0, a, b, c]) as usize)
+}
 
 /// A parser of frame headers, for the events that h2 0.4 and hyper 1 do not report.
 #[derive(Debug, Default)]

@@ -8,7 +8,7 @@ mod settings;
 mod silence;
 
 pub(crate) use coop::{BulkTransfer, IoBudget, mark_bulk};
-pub(crate) use frames::{FIRST_SETTINGS, PREFACE, SETTINGS_ACK};
+pub(crate) use frames::{DIRECT_MARKER, HEADER_BYTES, PREFACE, frame_len};
 pub(crate) use http2::Http2Io;
 pub(crate) use keepalive::KeepAlive;
 pub(crate) use settings::{MAX_FRAME_BYTES, Window};

@@ -14,7 +14,7 @@ use tonic::body::Body;
 use tonic::transport::server::Connected;
 
 use super::{AcceptedConnection, Origin};
-use crate::net::io::{FIRST_SETTINGS, Http2Io, IoBudget, KeepAlive, PREFACE};
+use crate::net::io::{DIRECT_MARKER, HEADER_BYTES, Http2Io, IoBudget, KeepAlive, PREFACE};
 use crate::observe::telemetry;
 use crate::rpc::{Deadline, DeadlineTimer, Side};
 use crate::server::limits::RejectDelay;
@@ -85,7 +85,6 @@ impl ServerConnection {
                 origin: accepted.origin,
                 io_budget: connection.budget().clone(),
                 hop: Hop {
-                    grace: policy.grace,
                     silence_timeout: policy.silence_timeout,
                     ..Hop::default()
                 },
@@ -171,14 +170,21 @@ impl ServerConnection {
         }
     }
 
-    /// Compares the connection's first bytes with those of a gorums-rs client.
+    /// Looks for the marker of a gorums-rs client, which follows the preface and the first frame header.
     fn detect_direct(&mut self, bytes: &[u8]) {
+        const OFFSET_BYTES: usize = PREFACE.len() + HEADER_BYTES;
         let Some(matched) = self.matched.take() else {
             return;
         };
-        let expected = PREFACE.iter().chain(FIRST_SETTINGS).skip(matched);
-        if expected.zip(bytes).all(|(expected, byte)| expected == byte) {
-            if matched + bytes.len() >= PREFACE.len() + FIRST_SETTINGS.len() {
+        let expected = DIRECT_MARKER
+            .iter()
+            .skip(matched.saturating_sub(OFFSET_BYTES));
+        let received = bytes.iter().skip(OFFSET_BYTES.saturating_sub(matched));
+        if expected
+            .zip(received)
+            .all(|(expected, byte)| expected == byte)
+        {
+            if matched + bytes.len() >= OFFSET_BYTES + DIRECT_MARKER.len() {
                 self.info.hop.is_direct.set();
             } else {
                 self.matched = Some(matched + bytes.len());

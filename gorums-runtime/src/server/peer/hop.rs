@@ -16,7 +16,6 @@ pub(crate) struct Hop {
     pub(crate) goaway: CancellationToken,
     /// Cancelled when the grace period after the GOAWAY ends.
     pub(crate) drain_expired: CancellationToken,
-    pub(crate) grace: Duration,
     /// How long a client behind a proxy may be silent.
     pub(crate) silence_timeout: Option<Duration>,
     /// Set when a client behind a proxy reports that it is still receiving.
