@@ -47,6 +47,24 @@ async fn bursts_and_large_replies_pass() {
 }
 
 #[tokio::test]
+async fn burst_passes_a_low_stream_limit_that_the_proxy_knows() {
+    // HAProxy exceeds an unknown limit only on some connections.
+    for kind in Kind::installed().flat_map(|kind| [kind; 4]) {
+        let mut cluster = Cluster::start(0);
+        let server = Server::new(cluster.router(1)).configure(|it| it.max_concurrent_streams(4));
+        let limited = "global\n    tune.h2.max-concurrent-streams 4\n";
+        let block = kind.block().replace("global\n", limited);
+        let proxy = Running::start_with(kind, &block, server).await;
+        let (_manager, node) = connect(proxy.client().transport(Transport::Grpc)).await;
+        let calls = (0..300).map(|number| node.call(request(number)).into_future());
+        for reply in soon("the replies", join_all(calls)).await {
+            reply.expect("it is not refused");
+        }
+        assert_eq!(cluster.began_at(1).len(), 300);
+    }
+}
+
+#[tokio::test]
 async fn window_for_requests_has_megabytes() {
     for kind in Kind::installed() {
         let proxy = Running::start(kind, Server::new(Cluster::start(0).router(1))).await;
