@@ -1,6 +1,7 @@
 //! The client's half of the HTTP/2 preface.
 
 use std::io;
+use std::iter::from_fn;
 use std::sync::Arc;
 
 use gorums_runtime::Server;
@@ -9,6 +10,7 @@ use tests::numbered::Request;
 use tests::numbered_replica::{Cluster, request};
 use tests::on_both;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, copy_bidirectional, split};
+use tokio::sync::mpsc;
 
 use crate::mock::{client, link, serve};
 use crate::{SECOND, connect};
@@ -88,4 +90,32 @@ async fn one_acknowledgement_applies_the_clients_settings() {
         }
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn server_recognises_a_direct_client_however_reads_are_split() {
+    for seed in 0..10 {
+        let server = Server::new(Cluster::start(0).router(1))
+            .configure(|server| server.max_connection_age(SECOND));
+        let (accept, (record, mut recorded)) = (serve(server), mpsc::unbounded_channel());
+        let builder = client(link(), move |socket| {
+            let (near, far) = link().with_random_splits(seed).connect();
+            accept(far);
+            let (mut from_client, mut to_client) = split(socket);
+            let ((mut from_server, mut to_server), record) = (split(near), record.clone());
+            tokio::spawn(async move { copy(&mut from_client, &mut to_server).await });
+            tokio::spawn(async move {
+                while let Ok(byte) = from_server.read_u8().await {
+                    record.send(byte).ok()?;
+                    to_client.write_u8(byte).await.ok()?;
+                }
+                Some(())
+            });
+        });
+        let (_manager, node) = connect(builder).await;
+        node.call(request(1)).await.expect("a reply");
+        tokio::time::sleep(SECOND * 3 / 2).await;
+        let received: Vec<u8> = from_fn(|| recorded.try_recv().ok()).collect();
+        assert!(!String::from_utf8_lossy(&received).contains("gorums-goaway"));
+    }
 }
