@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::net::io::{BulkTransfer, Http2Io, PREFACE};
+use crate::net::io::{BulkTransfer, DIRECT_MARKER, Http2Io, frame_len};
 use crate::net::tls::TlsError;
 use crate::util::Flag;
 
@@ -26,10 +26,10 @@ const TLS_ALERT: u8 = 0x15;
 const MAX_READ_AHEAD_BYTES: usize = 4096;
 
 /// A connection on which the server has responded to the HTTP/2 preface. h2 still performs its own handshake, so this
-/// type discards h2's preface and replays the server's first bytes.
+/// type discards h2's preface and SETTINGS frame, and replays the server's first bytes.
 pub(crate) struct PrefacedIo {
     connection: Http2Io,
-    /// The bytes of h2's preface that remain to be discarded.
+    /// The bytes of h2's preface and SETTINGS frame that remain to be discarded.
     preface_to_skip: usize,
     /// The bytes that were received before HTTP/2 took the connection over.
     unread: Vec<u8>,
@@ -43,11 +43,14 @@ pub(crate) struct PrefacedIo {
 }
 
 impl PrefacedIo {
-    /// Sends the preface and waits for the first response byte. Fails if the node closes the connection or uses another
+    /// Sends the client's `opening` and waits for the server's SETTINGS. Fails if the node closes the connection or uses another
     /// protocol.
-    pub(super) async fn handshake(mut connection: Http2Io) -> io::Result<Self> {
+    ///
+    /// h2 then learns the server's limit on concurrent streams before it opens one. A stream over that limit would be
+    /// refused, and could not be retried.
+    pub(super) async fn handshake(mut connection: Http2Io, opening: &[u8]) -> io::Result<Self> {
         let written = async {
-            connection.write_all(PREFACE).await?;
+            connection.write_all(opening).await?;
             connection.flush().await
         };
         let written = written.await;
@@ -62,26 +65,27 @@ impl PrefacedIo {
                 _ => Err(error),
             },
         };
-        match (read, first) {
-            (Ok(0), _) => Err(closed()),
-            (Ok(_), [SETTINGS_FIRST_BYTE]) => Ok(Self {
-                connection,
-                preface_to_skip: PREFACE.len(),
-                unread: vec![SETTINGS_FIRST_BYTE],
-                abort: Arc::default(),
-                bulk: None,
-                on_goaway: None,
-                retired: None,
-            }),
-            (Ok(_), [TLS_ALERT]) => Err(refused(TlsError::Required)),
-            (Ok(_), _) => Err(refused(NotHttp2)),
-            (Err(error), _) => Err(match error.kind() {
-                io::ErrorKind::BrokenPipe
-                | io::ErrorKind::ConnectionReset
-                | io::ErrorKind::UnexpectedEof => closed(),
-                _ => error,
-            }),
+        match (read.map_err(explain)?, first) {
+            (0, _) => return Err(closed()),
+            (_, [SETTINGS_FIRST_BYTE]) => {}
+            (_, [TLS_ALERT]) => return Err(refused(TlsError::Required)),
+            _ => return Err(refused(NotHttp2)),
         }
+        let mut unread = first.to_vec();
+        while frame_len(&unread).is_none_or(|len| unread.len() < len) {
+            if connection.read_buf(&mut unread).await.map_err(explain)? == 0 {
+                return Err(closed());
+            }
+        }
+        Ok(Self {
+            connection,
+            preface_to_skip: opening.len() - DIRECT_MARKER.len(),
+            unread,
+            abort: Arc::default(),
+            bulk: None,
+            on_goaway: None,
+            retired: None,
+        })
     }
 
     /// Reads ahead to find out whether the node has closed the connection or sent a GOAWAY. Does not wait.
@@ -215,6 +219,15 @@ fn refused(cause: impl std::error::Error + Send + Sync + 'static) -> io::Error {
     "the connection was closed before the node sent anything; check that a gRPC server listens at its address, and whether it uses TLS"
 )]
 struct Closed;
+
+/// Replaces the errors of a connection that the node has closed.
+fn explain(error: io::Error) -> io::Error {
+    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+    match error.kind() {
+        BrokenPipe | ConnectionReset | UnexpectedEof => closed(),
+        _ => error,
+    }
+}
 
 fn closed() -> io::Error {
     io::Error::new(io::ErrorKind::ConnectionAborted, Closed)

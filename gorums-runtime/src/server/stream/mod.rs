@@ -1,11 +1,13 @@
 //! The server's end of a node stream.
 
+mod ageing;
 mod backlog;
 mod dispatch;
 mod head_of_line;
 mod keepalive;
 mod ordering;
 mod overload;
+mod proxied;
 mod response_body;
 mod scheduler;
 mod service;
