@@ -4,7 +4,7 @@
 //! the whole stream. Instead, each end announces the encodings that it accepts, and a compressed payload travels in a
 //! separate protobuf field. The other fields stay readable, so an oversized payload fails only its own call.
 
-use std::io;
+use std::io::{self, Read};
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
@@ -23,6 +23,14 @@ const MIN_PAYLOAD_BYTES: usize = 1024;
 /// Compressed batches are padded to this size, because h2 0.4 closes a connection with too many smaller unread frames.
 const MIN_BATCH_BYTES: usize = 256;
 
+/// The first allocation for a decompressed payload. Each further one doubles the buffer.
+const FIRST_OUTPUT_BYTES: usize = 16 * 1024;
+
+/// The largest zstd window, as a power of two. The decoder allocates the window that a frame announces, and the default
+/// compression level uses at most these 2 MiB.
+#[cfg(feature = "zstd")]
+const MAX_ZSTD_WINDOW_LOG: u32 = 21;
+
 /// A compression algorithm that is compiled in.
 #[derive(Debug)]
 pub(crate) struct Algorithm {
@@ -31,8 +39,8 @@ pub(crate) struct Algorithm {
     /// The key of the field that carries the compressed payload.
     key: u8,
     pub(crate) compress: fn(&[u8]) -> io::Result<Vec<u8>>,
-    /// Decompresses into a buffer and returns the size. Fails if the buffer is too small.
-    decompress: fn(&[u8], &mut [u8]) -> io::Result<usize>,
+    /// Creates a reader of the decompressed bytes.
+    decoder: fn(&[u8]) -> io::Result<Box<dyn Read + '_>>,
 }
 
 /// The algorithms in order of preference.
@@ -43,7 +51,11 @@ static ALGORITHMS: &[Algorithm] = &[
         name: "zstd",
         key: 14 << 3 | 2,
         compress: |data| zstd::bulk::compress(data, zstd::DEFAULT_COMPRESSION_LEVEL),
-        decompress: zstd::bulk::decompress_to_buffer,
+        decoder: |data| {
+            let mut decoder = zstd::stream::read::Decoder::with_buffer(data)?;
+            decoder.window_log_max(MAX_ZSTD_WINDOW_LOG)?;
+            Ok(Box::new(decoder))
+        },
     },
     #[cfg(feature = "gzip")]
     Algorithm {
@@ -56,10 +68,7 @@ static ALGORITHMS: &[Algorithm] = &[
             io::Write::write_all(&mut encoder, data)?;
             encoder.finish()
         },
-        decompress: |data, mut buffer| {
-            let mut decoder = flate2::bufread::GzDecoder::new(data);
-            io::copy(&mut decoder, &mut buffer).map(|size| size as usize)
-        },
+        decoder: |data| Ok(Box::new(flate2::bufread::GzDecoder::new(data))),
     },
 ];
 
@@ -190,13 +199,33 @@ impl Decompressor {
             found.ok_or_else(|| invalid("its encoding was not negotiated"))?;
         let mut output = [before, after, &[key::PAYLOAD]].concat();
         encoding::encode_varint(size as u64, &mut output);
-        let start = output.len();
-        output.resize(start + size, 0);
-        match (algorithm.decompress)(data, &mut output[start..]) {
-            Ok(actual) if actual == size => Ok(output.into()),
-            Ok(_) => Err(invalid("its payload is shorter than announced")),
+        let read = (algorithm.decoder)(data).and_then(|it| read_growing(it, size, &mut output));
+        match read {
+            Ok(()) => Ok(output.into()),
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                Err(invalid("its payload is shorter than announced"))
+            }
             Err(error) => Err(invalid(&error.to_string())),
         }
+    }
+}
+
+/// Appends all bytes of `decoder` to `output`, and fails unless there are `size` of them. The size is only the peer's claim, so
+/// the buffer grows with the bytes that are decoded.
+fn read_growing(mut decoder: impl Read, size: usize, output: &mut Vec<u8>) -> io::Result<()> {
+    let mut decoded = 0;
+    while decoded < size {
+        let step = decoded.max(FIRST_OUTPUT_BYTES).min(size - decoded);
+        let start = output.len();
+        output.reserve_exact(step);
+        output.resize(start + step, 0);
+        decoder.read_exact(&mut output[start..])?;
+        decoded += step;
+    }
+    // Reading the end also verifies the checksum.
+    match decoder.read(&mut [0])? {
+        0 => Ok(()),
+        _ => Err(io::Error::other("its payload is longer than announced")),
     }
 }
 
@@ -289,6 +318,54 @@ mod tests {
                 let output = decompressor.decompress(&corrupt, size).unwrap_or_default();
                 assert!(output.len() <= size + fields.len());
             }
+        }
+    }
+
+    #[test]
+    fn announced_size_is_not_allocated() {
+        let original = message("p.S.M", &vec![1; 5000]);
+        for (compressor, decompressor) in ALGORITHMS.iter().map(pair) {
+            let compressed = compressor.compress(&original).expect("it shrinks");
+            let (_, fields) = split_compressed(&compressed).expect("compressed");
+            // No allocator could provide this much.
+            let error = decompressor.decompress(fields, usize::MAX);
+            let error = error.expect_err("wrong size");
+            assert!(error.message().contains("shorter than"), "{error}");
+        }
+    }
+
+    #[test]
+    fn payload_larger_than_the_window_is_restored_without_spare_capacity() {
+        let original = message("p.S.M", &vec![1_u8; 3_000_000]);
+        for (compressor, decompressor) in ALGORITHMS.iter().map(pair) {
+            let compressed = compressor.compress(&original).expect("it shrinks");
+            let (size, fields) = split_compressed(&compressed).expect("compressed");
+            let restored = Vec::from(decompressor.decompress(fields, size).expect("intact"));
+            assert!(restored == original);
+            assert_eq!(restored.capacity(), original.len());
+        }
+    }
+
+    #[test]
+    fn zstd_window_is_limited() {
+        let (zstd, (_, decompressor)) = (&ALGORITHMS[0], pair(&ALGORITHMS[0]));
+        for (window_log, is_accepted) in [(21, true), (22, false), (27, false)] {
+            // A frame without a content size, whose only block is the byte 7.
+            let frame = [
+                0x28,
+                0xb5,
+                0x2f,
+                0xfd,
+                0,
+                (window_log - 10) << 3,
+                9,
+                0,
+                0,
+                7,
+            ];
+            let fields = [&[zstd.key, frame.len() as u8][..], &frame].concat();
+            let restored = decompressor.decompress(&fields, 1);
+            assert_eq!(restored.is_ok(), is_accepted, "{window_log}: {restored:?}");
         }
     }
 
