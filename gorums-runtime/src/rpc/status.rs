@@ -196,12 +196,14 @@ pub(crate) fn normalise(status: Status, deadline: Deadline) -> Status {
     match status.source() {
         Some(_) if could_not_connect(&status) => unavailable(Box::new(status)),
         Some(source) if is_transport_error(source) => {
-            let what = if resets_stream(source) {
-                "the call's stream was reset"
-            } else {
-                "connection lost"
+            let text = match reset_reason(source) {
+                // h2's own text claims that the request was not processed.
+                Some(h2::Reason::REFUSED_STREAM) => {
+                    "the call's stream was reset: refused stream, but a proxy may have forwarded the request".into()
+                }
+                Some(_) => format!("the call's stream was reset: {}", root_cause(source)),
+                None => format!("connection lost: {}", root_cause(source)),
             };
-            let text = format!("{what}: {}", root_cause(source));
             let fits = text.len() <= MAX_STATUS_MESSAGE_BYTES;
             let mut lost = Status::unavailable(truncate(text, MAX_STATUS_MESSAGE_BYTES));
             if fits {
@@ -231,10 +233,10 @@ pub(crate) fn is_transport_error(source: &(dyn Error + 'static)) -> bool {
     })
 }
 
-/// Returns whether the error is a stream reset, which leaves the connection intact.
-fn resets_stream(source: &(dyn Error + 'static)) -> bool {
+/// Returns the error's code if it is a stream reset, which leaves the connection intact.
+fn reset_reason(source: &(dyn Error + 'static)) -> Option<h2::Reason> {
     let mut errors = causes(source).filter_map(|cause| cause.downcast_ref::<h2::Error>());
-    errors.any(h2::Error::is_reset)
+    errors.find(|error| error.is_reset())?.reason()
 }
 
 /// Returns the text of the innermost source of an error.

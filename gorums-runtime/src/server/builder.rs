@@ -41,6 +41,8 @@ use crate::util::timer_or;
 pub struct Server {
     pub(crate) router: Router,
     pub(super) transport: tonic::transport::Server,
+    /// Whether `configure` may have changed the limit on concurrent streams.
+    pub(super) is_configured: bool,
     /// `None` if the connections are not encrypted.
     #[cfg(feature = "_tls-any")]
     pub(crate) tls: Option<RotatingCredentials>,
@@ -69,6 +71,7 @@ impl Server {
         Self {
             router: services.into_service().for_one_server(),
             transport: recommended_server(tonic::transport::Server::builder()),
+            is_configured: false,
             #[cfg(feature = "_tls-any")]
             tls: None,
             grace: Self::DEFAULT_GRACE,
@@ -124,6 +127,9 @@ impl Server {
     /// tonic's `timeout` bounds plain gRPC calls only, because tonic sees a node stream as one call that is answered at
     /// once. [`ReplicaServer::timeout`] bounds the handlers of both transports.
     ///
+    /// A `max_concurrent_streams` from 1 to 99 is announced, and clients keep to it. The server refuses streams only beyond
+    /// 100 though, because a proxy may open that many before it learns the limit.
+    ///
     /// ```
     /// # use std::time::Duration;
     /// # fn example(router: gorums_runtime::server::Router) -> gorums_runtime::Server {
@@ -137,6 +143,7 @@ impl Server {
         configure: impl FnOnce(tonic::transport::Server) -> tonic::transport::Server,
     ) -> Self {
         self.transport = configure(self.transport);
+        self.is_configured = true;
         self.keep_alive = None;
         self
     }

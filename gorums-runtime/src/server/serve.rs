@@ -15,7 +15,7 @@ use tower::util::MapRequestLayer;
 
 use super::accept::{
     AcceptError, AcceptedConnection, ClosePolicy, ConnectionInfo, Incoming, ServerConnection,
-    accept_loop,
+    accept_loop, tolerate_bursts,
 };
 use super::builder::Server;
 use super::error::ServerError;
@@ -207,7 +207,7 @@ impl Server {
     ) -> Result<(), ServerError> {
         let standard = self.standard;
         let router = standard.add_to(self.router)?;
-        let policy = ClosePolicy {
+        let mut policy = ClosePolicy {
             close: CancellationToken::new(),
             stopping: CancellationToken::new(),
             handshake_timeout: self.handshake_timeout,
@@ -215,7 +215,12 @@ impl Server {
             grace: self.grace,
             keep_alive: self.keep_alive,
             silence_timeout: self.silence_timeout,
+            announced_streams: None,
         };
+        let mut transport = self.transport;
+        if self.is_configured {
+            transport = tolerate_bursts(transport, &mut policy).await;
+        }
         // No connection outlives this future, however it ends.
         let close = policy.close.clone().drop_guard();
         let stopping = policy.stopping.clone();
@@ -246,7 +251,6 @@ impl Server {
             streams.cancel();
             stopping.cancel();
         };
-        let mut transport = self.transport;
         if self.keep_alive.is_some() {
             // `Http2Io` enforces the timeout.
             transport = transport.http2_keepalive_timeout(Some(MAX_TIMER));

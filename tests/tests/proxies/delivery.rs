@@ -11,7 +11,7 @@ use tests::on_both;
 use tokio::time::sleep;
 use tonic::codegen::http::Response;
 
-use crate::mock::{Proxy, client, link, serve};
+use crate::mock::{Proxy, client, link};
 use crate::{SECOND, connect};
 
 /// Accepts a node stream and sends GOAWAY. Discards the requests, and ends the response without a status.
@@ -82,32 +82,9 @@ async fn request_is_not_resent_when_the_backend_connection_breaks() {
         cluster.gate.open();
         let error = call.await.expect_err("the connection broke");
         assert!(error.may_be_handled(), "{error}");
+        assert!(error.to_string().contains("may have forwarded"), "{error}");
         sleep(SECOND).await;
         assert_eq!(cluster.began_at(1), [0; 0]);
     })
     .await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn first_burst_stays_within_the_servers_stream_limit() {
-    const CALLS: u64 = 150;
-    for (seed, uses_tonic) in (0..20).zip([false, true].into_iter().cycle()) {
-        let mut cluster = Cluster::start(0);
-        let server = Server::new(cluster.router(1)).configure(|it| it.max_concurrent_streams(2));
-        // The server's SETTINGS frame arrives in pieces.
-        let link = link()
-            .with_rate(80_000)
-            .with_random_splits(seed)
-            .with_buffer(8);
-        let mut builder = client(link, serve(server)).transport(Transport::Grpc);
-        if uses_tonic {
-            builder = builder.endpoint(|_, endpoint| endpoint);
-        }
-        let (_manager, node) = connect(builder).await;
-        let calls = (0..CALLS).map(|number| node.call(request(number)).into_future());
-        for reply in join_all(calls).await {
-            reply.expect("it is not refused");
-        }
-        assert_eq!(cluster.began_at(1).len() as u64, CALLS);
-    }
 }

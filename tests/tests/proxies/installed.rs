@@ -47,14 +47,12 @@ async fn bursts_and_large_replies_pass() {
 }
 
 #[tokio::test]
-async fn burst_passes_a_low_stream_limit_that_the_proxy_knows() {
-    // HAProxy exceeds an unknown limit only on some connections.
+async fn burst_passes_a_low_stream_limit() {
+    // HAProxy exceeds the limit only if the burst arrives before the server's SETTINGS.
     for kind in Kind::installed().flat_map(|kind| [kind; 4]) {
         let mut cluster = Cluster::start(0);
         let server = Server::new(cluster.router(1)).configure(|it| it.max_concurrent_streams(4));
-        let limited = "global\n    tune.h2.max-concurrent-streams 4\n";
-        let block = kind.block().replace("global\n", limited);
-        let proxy = Running::start_with(kind, &block, server).await;
+        let proxy = Running::start(kind, server).await;
         let (_manager, node) = connect(proxy.client().transport(Transport::Grpc)).await;
         let calls = (0..300).map(|number| node.call(request(number)).into_future());
         for reply in soon("the replies", join_all(calls)).await {

@@ -8,6 +8,7 @@ mod handshake;
 mod installed;
 mod keepalive;
 mod mock;
+mod stream_limit;
 
 use std::time::Duration;
 

@@ -13,6 +13,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::body::Body;
 use tonic::transport::server::Connected;
 
+use super::stream_limit::Announcement;
 use super::{AcceptedConnection, Origin};
 use crate::net::io::{DIRECT_MARKER, HEADER_BYTES, Http2Io, IoBudget, KeepAlive, PREFACE};
 use crate::observe::telemetry;
@@ -40,6 +41,7 @@ pub(crate) struct ServerConnection {
     read: usize,
     /// How many bytes match the opening of a gorums-rs client so far. `None` once the outcome is known.
     matched: Option<usize>,
+    announcement: Option<Announcement>,
     /// Expires when the grace period after the GOAWAY ends.
     drain_timer: Option<DeadlineTimer>,
     /// Expires when a write has been blocked for the stall timeout. `None` while no write is blocked.
@@ -69,6 +71,8 @@ pub(crate) struct ClosePolicy {
     pub(crate) silence_timeout: Option<Duration>,
     /// How long clients may stay on a connection after its GOAWAY, and how long a close lingers.
     pub(crate) grace: Duration,
+    /// The limit on concurrent streams that clients are told, if h2 enforces a higher one.
+    pub(crate) announced_streams: Option<u8>,
 }
 
 impl ServerConnection {
@@ -94,6 +98,7 @@ impl ServerConnection {
             handshake: Some((after(policy.handshake_timeout), stopping)),
             read: 0,
             matched: Some(0),
+            announcement: policy.announced_streams.map(Announcement::new),
             connection,
             drain_timer: None,
             stalled: None,
@@ -292,9 +297,12 @@ impl AsyncWrite for ServerConnection {
         bytes: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let was_draining = self.connection.has_sent_goaway();
+        let mut announcement = self.announcement;
         let written = self.poll_write_with(cx, |connection, cx| {
-            connection.poll_write_vectored(cx, bytes)
+            let write = |bytes: &[io::IoSlice<'_>]| connection.poll_write_vectored(cx, bytes);
+            Announcement::poll_write(&mut announcement, bytes, write)
         });
+        self.announcement = announcement;
         if !was_draining && self.connection.has_sent_goaway() {
             self.info.hop.goaway.cancel();
             self.drain_timer = Some(after(self.policy.grace));

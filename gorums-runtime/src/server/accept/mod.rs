@@ -1,8 +1,10 @@
 //! Accepts connections, up to a limit.
 
 mod connection;
+mod stream_limit;
 
 pub(crate) use connection::{ClosePolicy, ConnectionInfo, ServerConnection};
+pub(crate) use stream_limit::tolerate_bursts;
 
 use std::io;
 use std::pin::Pin;

@@ -58,7 +58,7 @@ impl Kind {
     }
 
     /// Returns the manual's configuration block.
-    pub(super) fn block(self) -> &'static str {
+    fn block(self) -> &'static str {
         let fence = format!("```{}\n", self.name());
         let index = if self == Self::HaproxyHttp { 2 } else { 1 };
         let block = MANUAL.split(&fence).nth(index).expect("a block");
@@ -80,14 +80,9 @@ pub(super) struct Running {
 impl Running {
     /// Starts `server`, and a proxy in front of it.
     pub(super) async fn start(kind: Kind, server: Server) -> Self {
-        Self::start_with(kind, kind.block(), server).await
-    }
-
-    /// Starts `server`, and a proxy whose configuration is `block`.
-    pub(super) async fn start_with(kind: Kind, block: &str, server: Server) -> Self {
         let backend = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let backend_address = backend.local_addr().expect("it is bound").to_string();
-        let block = block.replace("127.0.0.1:4001", &backend_address);
+        let block = kind.block().replace("127.0.0.1:4001", &backend_address);
         let (back, backend_connections) = (Link::new(), Arc::<AtomicUsize>::default());
         let (link, count, accept) = (
             back.clone(),
