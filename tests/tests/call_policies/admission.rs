@@ -2,20 +2,20 @@
 //!
 //! The handlers queue for a plain mutex, which the replica's own overload rule cannot see.
 
-use futures::{FutureExt, StreamExt};
+use futures::StreamExt;
 use gorums_runtime::codegen::Caller;
 use gorums_runtime::errors::QuorumCallErrorKind;
 use gorums_runtime::{AggregateCall, CallOptions, NodeId, Thrifty, Transport};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::generated::disk::disk_gorums::methods::Read;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
 use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT};
 use crate::load::{
-    CAPACITY, JOB, PEAKS, assert_survives_peak, concurrent, offer, ordered, results, single_node,
-    spawn,
+    CAPACITY, JOB, PEAKS, assert_peak_goodput, assert_survives_peak, concurrent, offer, ordered,
+    results, single_node, spawn,
 };
 
 fn limited(transport: Transport) -> Cluster {
@@ -25,14 +25,18 @@ fn limited(transport: Transport) -> Cluster {
 #[tokio::test(start_paused = true)]
 async fn ordered_calls_keep_their_goodput_and_recover_in_a_second() {
     for (clients, load) in PEAKS {
-        assert_survives_peak(limited(Transport::NodeStream), clients, load, ordered).await;
+        let cluster = limited(Transport::NodeStream);
+        assert_peak_goodput(cluster, clients, load, ordered, [0.9, 0.9]).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn concurrent_calls_keep_their_goodput_and_recover_in_a_second() {
     for (clients, load) in PEAKS {
-        assert_survives_peak(limited(Transport::NodeStream), clients, load, concurrent).await;
+        // Each of many clients needs its own timeouts to detect the overload.
+        let min_overall = if clients > 1 { 0.75 } else { 0.8 };
+        let cluster = limited(Transport::NodeStream);
+        assert_peak_goodput(cluster, clients, load, concurrent, [0.9, min_overall]).await;
     }
 }
 
@@ -51,25 +55,28 @@ async fn overload_causes_timeouts_without_admission_control() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn shed_call_fails_immediately_and_reaches_no_node() {
+async fn shed_call_fails_before_its_deadline_and_reaches_no_node() {
     let cluster = Cluster::start(Transport::NodeStream, [10; 3]).with_admission_control();
     let clients = [cluster.client().await];
     let disk = &clients[0];
     let mut calls = offer(&clients, 2.0, 4, concurrent).await;
     calls.extend((0..100).map(|_| spawn(disk.read(JOB).majority().start())));
 
-    let result = disk.read(JOB).majority().into_future().now_or_never();
-    let error = result.expect("no wait").expect_err("shed");
+    let start = Instant::now();
+    let responses = disk.read(JOB).responses();
+    let codes = responses.map(|(_, response)| response.expect_err("shed").code());
+    let exempt = disk.read(JOB).never_shed().all().start();
+    let (result, codes) = tokio::join!(
+        disk.read(JOB).majority().into_future(),
+        codes.collect::<Vec<_>>()
+    );
+    assert!(start.elapsed() < TIMEOUT / 2);
+    let error = result.expect_err("shed");
     assert_eq!(error.kind(), QuorumCallErrorKind::Overloaded);
     assert!(!error.may_be_handled());
     assert_eq!(Status::from(error).code(), Code::ResourceExhausted);
-    let responses = disk.read(JOB).responses();
-    let codes = responses.map(|(_, response)| response.expect_err("shed").code());
-    assert_eq!(
-        codes.collect::<Vec<_>>().await,
-        [Code::ResourceExhausted; 3]
-    );
-    disk.read(JOB).never_shed().all().await.expect("exempt");
+    assert_eq!(codes, [Code::ResourceExhausted; 3]);
+    exempt.await.expect("exempt");
 
     let offered = calls.len() + 1;
     let (_, mut shed) = results(calls).await;

@@ -39,6 +39,10 @@ pub(crate) fn ids<const N: usize>() -> [NodeId; N] {
 pub(crate) struct State {
     /// An extra delay for each request.
     pub(crate) delay: Duration,
+    /// An extra delay for each request, during which the next one may start.
+    pub(crate) release_for: Duration,
+    /// The job of each request.
+    pub(crate) jobs: Vec<Job>,
     /// The codes with which the next requests fail.
     pub(crate) failures: Vec<Code>,
     /// The arrival time and remaining timeout of each request.
@@ -65,6 +69,12 @@ impl Replica {
         self.state()
             .requests
             .push((Instant::now(), ctx.remaining()));
+        self.state().jobs.push(job);
+        let release_for = self.state().release_for;
+        if !release_for.is_zero() {
+            ctx.release();
+            sleep(release_for).await;
+        }
         if let Some(code) = self.state().failures.pop() {
             return Err(Status::new(code, "injected"));
         }

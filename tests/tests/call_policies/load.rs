@@ -68,15 +68,16 @@ pub(crate) async fn assert_survives_peak(
     load: f64,
     call: fn(&DiskConfiguration) -> Call,
 ) {
-    assert_peak_goodput(cluster, clients, load, call, 0.9).await;
+    assert_peak_goodput(cluster, clients, load, call, [0.9, 0.8]).await;
 }
 
+/// Like [`assert_survives_peak`], with the floors for the second half of the peak and for all of it.
 pub(crate) async fn assert_peak_goodput(
     cluster: Cluster,
     clients: usize,
     load: f64,
     call: fn(&DiskConfiguration) -> Call,
-    min_goodput: f64,
+    [min_goodput, min_overall]: [f64; 2],
 ) {
     let case = format!("{clients} clients, load {load}");
     let clients = join_all((0..clients).map(|_| cluster.client())).await;
@@ -88,10 +89,10 @@ pub(crate) async fn assert_peak_goodput(
     assert_eq!(results(before).await.1, [], "{case}");
     let goodput = results(peak).await.0 / 5.0 / CAPACITY;
     assert_eq!(results(after).await.1, [], "{case}");
-    assert!(goodput >= min_goodput, "{case}: {goodput}");
     // Nothing acts until calls keep timing out, and admission control then has to wait for the queue to drain.
     let overall = (results(onset).await.0 / CAPACITY + 5.0 * goodput) / 10.0;
-    assert!(overall >= min_goodput - 0.15, "{case}: {overall} overall");
+    assert!(goodput >= min_goodput, "{case}: {goodput}");
+    assert!(overall >= min_overall, "{case}: {overall} overall");
 }
 
 /// The number of clients, and their load as a multiple of the capacity.

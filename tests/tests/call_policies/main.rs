@@ -14,3 +14,4 @@ mod rest;
 mod retries;
 mod shutdown;
 mod transients;
+mod waiting;

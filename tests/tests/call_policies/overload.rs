@@ -24,13 +24,13 @@ async fn backlog_keeps_the_goodput_of_ordered_calls() {
 #[tokio::test(start_paused = true)]
 async fn short_backlogs_of_many_clients_keep_some_goodput() {
     let cluster = Cluster::start(Transport::NodeStream, [10; 3]);
-    assert_peak_goodput(cluster, 20, 2.0, ordered, 0.6).await;
+    assert_peak_goodput(cluster, 20, 2.0, ordered, [0.6, 0.6]).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn backlog_keeps_most_goodput_on_a_long_round_trip() {
     let cluster = Cluster::start(Transport::NodeStream, [150; 3]);
-    assert_peak_goodput(cluster, 1, 2.0, ordered, 0.7).await;
+    assert_peak_goodput(cluster, 1, 2.0, ordered, [0.7, 0.65]).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -131,7 +131,7 @@ async fn semaphore_keeps_the_goodput_of_many_clients_with_ordered_calls() {
 #[tokio::test(start_paused = true)]
 async fn semaphore_keeps_most_goodput_over_grpc_on_a_long_round_trip() {
     let cluster = Cluster::start(Transport::Grpc, [150; 3]).with_semaphores();
-    assert_peak_goodput(cluster, 1, 2.0, single_node, 0.7).await;
+    assert_peak_goodput(cluster, 1, 2.0, single_node, [0.7, 0.65]).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -173,4 +173,13 @@ async fn semaphore_keeps_the_goodput_within_a_short_handler_timeout() {
         };
         assert_survives_peak(cluster, 1, 2.0, call).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slight_overload_costs_goodput_only_until_it_is_detected() {
+    let cluster = Cluster::start(Transport::NodeStream, [10; 3]).with_semaphores();
+    let clients = [cluster.client().await];
+    let calls = offer(&clients, 1.1, 60, concurrent).await;
+    let goodput = results(calls).await.0 / 60.0 / CAPACITY;
+    assert!(goodput >= 0.9, "{goodput}");
 }

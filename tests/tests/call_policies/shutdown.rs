@@ -1,9 +1,15 @@
 //! A graceful shutdown waits for every attempt of a call.
 
+use std::future::pending;
+use std::io;
+use std::net::SocketAddr;
+
 use gorums_runtime::quorum::Quorums;
-use gorums_runtime::{CallOptions, Retry, Thrifty, Transport};
+use gorums_runtime::{CallOptions, Manager, Retry, Thrifty, Transport};
+use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::on_both;
-use tokio::time::sleep;
+use tokio::io::DuplexStream;
+use tokio::time::{sleep, timeout};
 use tonic::Code;
 
 use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND};
@@ -101,6 +107,27 @@ async fn shutdown_does_not_wait_for_probes() {
             .shutdown(SECOND)
             .await
             .expect("only probes are left");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn removal_fails_a_call_that_is_still_connecting() {
+    on_both(async |transport| {
+        let manager = Manager::builder()
+            .nodes([(IDS[0], "127.0.0.1:1")])
+            .transport(transport)
+            .connector(|_: SocketAddr| pending::<io::Result<DuplexStream>>())
+            .connect_lazy()
+            .await
+            .expect("valid options");
+        let disk = DiskConfiguration::new(manager.configuration());
+        let call = disk.write(EMPTY).all().start();
+        sleep(10 * MS).await;
+        manager.remove_node(IDS[0]).expect("a node");
+        let error = timeout(MS, call).await.expect("no wait");
+        let error = error.expect_err("no node").to_string();
+        assert!(error.contains("the node was removed"), "{error}");
     })
     .await;
 }

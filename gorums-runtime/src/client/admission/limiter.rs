@@ -55,7 +55,7 @@ struct Limit {
     timeout: Duration,
     started_at: Instant,
     renewed_at: Instant,
-    /// The time of the latest sign of a queue: a shed call, a slow answer or a timeout.
+    /// The time of the latest sign of a queue: a call without room, a slow answer or a timeout.
     busy_at: Instant,
 }
 
@@ -76,7 +76,7 @@ impl Limit {
 }
 
 impl Limiter {
-    /// Counts a call as in flight, or returns `false` if it must be shed.
+    /// Counts a call as in flight, or returns `false` if there is no room for it.
     pub(super) fn acquire(&mut self, now: Instant) -> bool {
         self.limit.take_if(|limit| limit.has_ended(now));
         if self.in_flight == 0 {

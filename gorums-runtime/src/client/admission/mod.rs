@@ -1,15 +1,21 @@
-//! Admission control: sheds calls at the client when their destination is overloaded.
+//! Admission control: delays or sheds calls at the client when their destination is overloaded.
 
 mod limiter;
+mod order;
+mod queue;
+
+pub(crate) use order::LaneOrder;
+pub(crate) use queue::{Permit, Place, Verdict};
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use self::limiter::Limiter;
-use crate::rpc::{CallOutcome, ConfigurationId, NodeId};
+use self::queue::{Queue, Ticket};
+use crate::rpc::{ConfigurationId, NodeId};
 use crate::util::Mutex;
 
 /// Beyond this number of limiters, those without calls in flight are evicted.
@@ -17,11 +23,14 @@ const MAX_IDLE_LIMITERS: usize = 4096;
 
 /// The concurrency limits of one manager.
 #[derive(Debug, Default)]
-pub(crate) struct Admission(Mutex<Limiters>);
+pub(crate) struct Admission {
+    limiters: Mutex<Limiters>,
+    last_ticket: AtomicU64,
+}
 
 #[derive(Debug, Default)]
 struct Limiters {
-    by_class: HashMap<CallClass, Arc<Mutex<Limiter>>>,
+    by_class: HashMap<CallClass, Arc<Mutex<Queue>>>,
     /// The number of limiters that survived the last eviction.
     retained: usize,
 }
@@ -41,33 +50,18 @@ pub(crate) enum Destination {
     Node(NodeId),
 }
 
-/// An admitted call. It reports its outcome and frees its capacity when it is dropped.
-#[derive(Debug)]
-pub(crate) struct Permit {
-    limiter: Arc<Mutex<Limiter>>,
-    started_at: Instant,
-    timeout: Duration,
-    outcome: CallOutcome,
-}
-
 impl Admission {
-    /// Admits a call, or returns `None` if it must be shed.
-    pub(crate) fn admit(
-        &self,
-        class: CallClass,
-        now: Instant,
-        timeout: Duration,
-    ) -> Option<Box<Permit>> {
-        let limiter = self.0.lock().get(class);
-        let is_admitted = limiter.lock().acquire(now);
-        is_admitted.then(|| {
-            Box::new(Permit {
-                limiter,
-                started_at: now,
-                timeout,
-                outcome: CallOutcome::Cancelled,
-            })
-        })
+    /// Decides on a new call.
+    pub(crate) fn admit(&self, class: CallClass, now: Instant, timeout: Duration) -> Verdict {
+        let queue = self.limiters.lock().get(class);
+        let ticket = || self.last_ticket.fetch_add(1, Ordering::Relaxed) + 1;
+        Queue::admit(queue, now, timeout, ticket)
+    }
+
+    /// Returns the ticket of the latest call that had to wait, if any.
+    #[inline]
+    pub(crate) fn last_ticket(&self) -> Option<Ticket> {
+        Some(self.last_ticket.load(Ordering::Relaxed)).filter(|ticket| *ticket > 0)
     }
 }
 
@@ -79,41 +73,13 @@ impl Clone for Admission {
 }
 
 impl Limiters {
-    fn get(&mut self, class: CallClass) -> Arc<Mutex<Limiter>> {
+    fn get(&mut self, class: CallClass) -> Arc<Mutex<Queue>> {
         if self.by_class.len() > self.retained + MAX_IDLE_LIMITERS {
             self.by_class
                 .retain(|_, limiter| Arc::strong_count(limiter) > 1);
             self.retained = self.by_class.len();
         }
         Arc::clone(self.by_class.entry(class).or_default())
-    }
-}
-
-impl Permit {
-    /// Records a reply. The caller of a response stream may drop it as soon as it has enough of them.
-    pub(crate) fn record_reply(&mut self) {
-        self.outcome = CallOutcome::Decided;
-    }
-
-    pub(crate) fn end(mut self, outcome: CallOutcome) {
-        self.outcome = outcome;
-    }
-}
-
-impl Drop for Permit {
-    fn drop(&mut self) {
-        use CallOutcome::{Answered, DeadlineExceeded, Decided, Failed, Incomplete};
-        let now = Instant::now();
-        let latency = (now - self.started_at).div_duration_f64(self.timeout);
-        let mut limiter = self.limiter.lock();
-        match self.outcome {
-            DeadlineExceeded => limiter.record_timeout(self.timeout, now),
-            // An answer beyond the timeout has waited for its caller, not for the nodes.
-            Decided | Answered | Incomplete | Failed if latency <= 1.0 => {
-                limiter.record_answer(latency, now)
-            }
-            _ => limiter.release(),
-        }
     }
 }
 

@@ -75,6 +75,8 @@ debug_fields!([M: Decide<Q>, Q] WithNodeIdsFuture<M, Q>, |it| (it.0));
 pub(super) enum FutureState<M: Decide<Q>, Q> {
     /// Holds `None` while the call is starting and after it has finished.
     Ready(Option<QuorumCall<M, Q>>),
+    /// Admission control has queued the call.
+    Waiting(Box<OpenedCall<M, Q>>),
     Running(RunningCall<M, Q>),
 }
 
@@ -83,7 +85,19 @@ impl<M: Decide<Q>, Q> FutureState<M, Q> {
         if let Self::Ready(call) = self
             && let Some(call) = call.take()
         {
-            *self = Self::Running(RunningCall::start(call)?);
+            let call = OpenedCall::new(call)?;
+            *self = if call.scope.is_waiting() {
+                Self::Waiting(Box::new(call))
+            } else {
+                Self::Running(RunningCall::start(call)?)
+            };
+        }
+        if let Self::Waiting(call) = self {
+            let admitted = ready!(call.poll_admitted(cx));
+            if let Self::Waiting(call) = std::mem::replace(self, Self::Ready(None)) {
+                admitted?;
+                *self = Self::Running(RunningCall::start(*call)?);
+            }
         }
         // A running call is large, so it is polled in place.
         let Self::Running(running) = self else {
@@ -101,6 +115,7 @@ impl<M: Decide<Q>, Q> fmt::Debug for FutureState<M, Q> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Ready(Some(call)) => call.fmt(f),
+            Self::Waiting(opened) => opened.call.fmt(f),
             Self::Running(running) => write!(
                 f,
                 "{} (replies: {}, errors: {})",
@@ -110,6 +125,34 @@ impl<M: Decide<Q>, Q> fmt::Debug for FutureState<M, Q> {
             ),
             Self::Ready(None) => f.write_str("ended"),
         }
+    }
+}
+
+/// A call that has passed the interceptors, and has sent nothing yet.
+pub(super) struct OpenedCall<M: Decide<Q>, Q> {
+    call: QuorumCall<M, Q>,
+    scope: CallScope,
+}
+
+impl<M: Decide<Q>, Q> OpenedCall<M, Q> {
+    #[inline]
+    fn new(mut call: QuorumCall<M, Q>) -> Result<Self, QuorumCallError> {
+        call.args = call.args.prepare(&M::DESCRIPTOR);
+        let args = &mut call.args;
+        let kind = CallKind::Quorum(&args.configuration);
+        let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &args.options);
+        let _span = scope.enter();
+        scope
+            .admit::<M>(kind, &mut args.request, &mut args.options)
+            .map_err(|it| QuorumCallError::rejected(M::DESCRIPTOR.full_name(), &it, kind))?;
+        Ok(Self { call, scope })
+    }
+
+    fn poll_admitted(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), QuorumCallError>> {
+        let kind = CallKind::Quorum(&self.call.args.configuration);
+        self.scope
+            .poll_admitted(kind, cx)
+            .map_err(|it| QuorumCallError::rejected(M::DESCRIPTOR.full_name(), &it, kind))
     }
 }
 
@@ -138,22 +181,16 @@ type End<T> = Result<T, Undecided>;
 
 impl<M: Decide<Q>, Q> RunningCall<M, Q> {
     /// Sends the requests. A thrifty call defers this to its first poll.
-    fn start(call: QuorumCall<M, Q>) -> Result<Self, QuorumCallError> {
+    fn start(OpenedCall { call, scope }: OpenedCall<M, Q>) -> Result<Self, QuorumCallError> {
         let method = M::DESCRIPTOR.full_name();
         let QuorumCall { args, spec } = call;
         let CallArgs {
             configuration,
-            mut request,
+            request,
             per_node,
-            mut options,
+            options,
         } = args;
-        let configuration = configuration.prepare_call(&M::DESCRIPTOR, &mut options);
-        let kind = CallKind::Quorum(&configuration);
-        let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &options);
         let _span = scope.enter();
-        scope
-            .admit::<M>(kind, &mut request, &mut options)
-            .map_err(|rejection| QuorumCallError::rejected(method, &rejection, kind))?;
         let (cancel_rest, observes_failures) = (options.cancel_rest, options.observes_failures);
         let (size, is_thrifty) = (configuration.size(), options.thrifty.is_some());
         let outage = Outage::among(configuration.as_slice());
@@ -384,6 +421,8 @@ impl<M: Decide<Q>, Q> RunningCall<M, Q> {
     pub(super) async fn run_with_rest(
         call: QuorumCall<M, Q>,
     ) -> Result<(M::Output, Rest<M::Reply>), QuorumCallError> {
+        let mut call = OpenedCall::new(call)?;
+        poll_fn(|cx| call.poll_admitted(cx)).await?;
         let mut call = Self::start(call)?;
         let decision = poll_fn(|cx| {
             let _span = call.fan_out.scope.enter();

@@ -71,6 +71,8 @@ pub struct Responses<M: Method> {
 )]
 enum ResponsesState<M: Method> {
     Ready(Option<Box<CallArgs<M::Request>>>),
+    /// Admission control may still delay the call.
+    Opened(Box<CallArgs<M::Request>>, CallScope),
     Running(RunningResponses<M::Reply>),
     /// The call has finished, and these errors have not been yielded yet.
     Finished(Vec<NodeError>),
@@ -115,12 +117,38 @@ impl<M: Method> Responses<M> {
     }
 
     /// Lets the pending requests continue in the background, as after a decided quorum call.
+    ///
+    /// A call that still waits for admission has no requests yet, and is cancelled.
     #[doc(alias = "detach")]
     pub fn let_go(self) {
         if let ResponsesState::Running(mut running) = self.state {
             running.fan_out.detach(None);
             running.end(CallOutcome::Decided);
         }
+    }
+
+    /// Runs the interceptors and admission control. Returns an error for every node if they reject the call.
+    fn open(&mut self, mut call: Box<CallArgs<M::Request>>) -> Result<(), Vec<NodeError>> {
+        *call = call.prepare(&M::DESCRIPTOR);
+        let kind = CallKind::Responses(&call.configuration);
+        let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &call.options);
+        let _span = scope.enter();
+        scope
+            .admit::<M>(kind, &mut call.request, &mut call.options)
+            .map_err(|rejection| rejection.errors(kind))?;
+        self.state = ResponsesState::Opened(call, scope);
+        Ok(())
+    }
+
+    /// Sends the requests of an admitted call.
+    fn start(&mut self) -> Result<(), Vec<NodeError>> {
+        let state = std::mem::replace(&mut self.state, ResponsesState::Ready(None));
+        if let ResponsesState::Opened(call, scope) = state {
+            let running = RunningResponses::start::<M>(*call, scope)?;
+            self.skipped = running.fan_out.count(NodeState::Skipped);
+            self.state = ResponsesState::Running(running);
+        }
+        Ok(())
     }
 }
 
@@ -139,21 +167,18 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
     ///
     /// # Errors
     ///
-    /// Returns an error for every node if the call is rejected or the per-node function panics.
-    fn start<M: Method<Reply = R>>(call: CallArgs<M::Request>) -> Result<Self, Vec<NodeError>> {
+    /// Returns an error for every node if the per-node function panics.
+    fn start<M: Method<Reply = R>>(
+        call: CallArgs<M::Request>,
+        scope: CallScope,
+    ) -> Result<Self, Vec<NodeError>> {
         let CallArgs {
             configuration,
-            mut request,
+            request,
             mut per_node,
             mut options,
         } = call;
-        let configuration = configuration.prepare_call(&M::DESCRIPTOR, &mut options);
-        let kind = CallKind::Responses(&configuration);
-        let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &options);
         let _span = scope.enter();
-        scope
-            .admit::<M>(kind, &mut request, &mut options)
-            .map_err(|rejection| rejection.errors(kind))?;
         options.thrifty = None;
         let mut fan_out = FanOut::new::<M>(Target::Configuration(configuration), options, scope);
         if let Err(panic) =
@@ -250,12 +275,17 @@ impl<M: Method> Stream for Responses<M> {
                     let Some(call) = call.take() else {
                         return Poll::Ready(None);
                     };
-                    match RunningResponses::start::<M>(*call) {
-                        Ok(running) => {
-                            self.skipped = running.fan_out.count(NodeState::Skipped);
-                            self.state = ResponsesState::Running(running);
-                            continue;
-                        }
+                    match self.open(call) {
+                        Ok(()) => continue,
+                        Err(errors) => errors,
+                    }
+                }
+                ResponsesState::Opened(call, scope) => {
+                    let kind = CallKind::Responses(&call.configuration);
+                    let admitted = ready!(scope.poll_admitted(kind, cx));
+                    let admitted = admitted.map_err(|rejection| rejection.errors(kind));
+                    match admitted.and_then(|()| self.start()) {
+                        Ok(()) => continue,
                         Err(errors) => errors,
                     }
                 }

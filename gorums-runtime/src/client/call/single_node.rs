@@ -105,7 +105,8 @@ impl<M: Method> NodeCall<M> {
     ///
     /// Calls are ordered as with [`start`](Self::start), and cost less when many are in flight.
     /// However, the call makes progress only while the future is polled. This applies to its
-    /// deadline and interceptors and, over plain gRPC, to sending the request.
+    /// deadline and interceptors and, over plain gRPC or while admission control delays the call, to
+    /// sending the request.
     ///
     /// ```no_run
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -131,30 +132,29 @@ impl<M: Method> NodeCall<M> {
     }
 
     async fn run(self) -> Outcome<M> {
-        let mut fan_out = self.begin()?;
+        let mut fan_out = self.begin().await?;
         poll_fn(|cx| poll_outcome(&mut fan_out, cx)).await
     }
 
     /// Admits the call and sends its request.
-    fn begin(self) -> Result<FanOut<M::Reply>, NodeError> {
-        let Self {
-            node,
-            mut request,
-            stream,
-            mut options,
-        } = self;
-        let node = node.prepare_call(&M::DESCRIPTOR, &mut options);
+    async fn begin(mut self) -> Result<FanOut<M::Reply>, NodeError> {
+        let node = self.node.prepare_call(&M::DESCRIPTOR, &mut self.options);
         let kind = CallKind::Node(&node);
-        let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &options);
+        let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &self.options);
+        let mut admitted = {
+            let _span = scope.enter();
+            scope.admit::<M>(kind, &mut self.request, &mut self.options)
+        };
+        if scope.is_waiting() {
+            admitted = poll_fn(|cx| scope.poll_admitted(kind, cx)).await;
+        }
+        admitted.map_err(|rejection| rejection.error(&node))?;
         let _span = scope.enter();
-        scope
-            .admit::<M>(kind, &mut request, &mut options)
-            .map_err(|rejection| rejection.error(&node))?;
-        options.thrifty = None;
-        let mut fan_out = FanOut::new::<M>(Target::Node(node), options, scope);
-        match stream {
+        self.options.thrifty = None;
+        let mut fan_out = FanOut::new::<M>(Target::Node(node), self.options, scope);
+        match self.stream {
             Some(requests) => fan_out.upload(requests.into_inner()),
-            None => drop(fan_out.contact::<M>(&request, None, Recipients::All)),
+            None => drop(fan_out.contact::<M>(&self.request, None, Recipients::All)),
         }
         Ok(fan_out)
     }

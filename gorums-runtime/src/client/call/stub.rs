@@ -6,7 +6,7 @@ use crate::client::configuration::{Configuration, Membership, UnknownNode};
 use crate::client::fan_out::PerNode;
 use crate::client::node::Node;
 use crate::client::options::CallOptions;
-use crate::rpc::NodeId;
+use crate::rpc::{MethodDescriptor, NodeId};
 use crate::util::debug_fields;
 
 /// A stub for calls to a configuration: its nodes, quorum spec and call options.
@@ -101,6 +101,13 @@ pub(crate) struct CallArgs<Request> {
 }
 
 impl<Request> CallArgs<Request> {
+    /// Applies the manager's defaults, and selects the lane.
+    #[inline]
+    pub(super) fn prepare(mut self, method: &MethodDescriptor) -> Self {
+        self.configuration = self.configuration.prepare_call(method, &mut self.options);
+        self
+    }
+
     /// Addresses `request` to the current nodes of `caller`.
     pub(crate) fn new<Q>(caller: &Caller<Q>, request: Request) -> Self {
         Self {

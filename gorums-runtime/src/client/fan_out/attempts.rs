@@ -1,4 +1,4 @@
-//! The resources of a call that sends requests after its start: retries, replacements and hedges.
+//! The resources of a call that sends requests after its start: retries, replacements, hedges, and calls that waited.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -12,6 +12,7 @@ use tokio_util::sync::WaitForCancellationFutureOwned;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::encoded::Encoded;
+use super::waiting::Waiting;
 use crate::client::node::Node;
 use crate::client::node_state::DrainToken;
 use crate::client::options::Retry;
@@ -24,6 +25,8 @@ pub(super) struct Attempts {
     slots: Box<[Slot]>,
     retry: Option<Retry>,
     timer: Option<(Instant, DeadlineTimer)>,
+    /// Set until a call that waited for admission has sent its first requests.
+    pub(super) waited: Option<Box<Waiting>>,
 }
 
 struct Slot {
@@ -49,11 +52,15 @@ impl Attempts {
         number: CallNumber,
         envelope: &Envelope,
         retry: Option<Retry>,
+        waited: Option<Box<Waiting>>,
     ) -> Box<Self> {
         // A reply stream may never end, so a shutdown does not wait for it.
         let is_awaited = !envelope.method.streams_replies();
-        let slot = |node: &Node| {
-            let token = node.info().drain.track_standby().filter(|_| is_awaited);
+        let slot = |(index, node): (usize, &Node)| {
+            let token = match &waited {
+                Some(waited) => waited.standby(index),
+                None => node.info().drain.track_standby().filter(|_| is_awaited),
+            };
             Slot {
                 number,
                 request: Serialized::default(),
@@ -62,9 +69,10 @@ impl Attempts {
             }
         };
         Box::new(Self {
-            slots: nodes.iter().map(slot).collect(),
+            slots: nodes.iter().enumerate().map(slot).collect(),
             retry,
             timer: None,
+            waited,
         })
     }
 

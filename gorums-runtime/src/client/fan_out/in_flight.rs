@@ -17,6 +17,7 @@ use super::grpc::{self, Rpc, Rpcs};
 use super::selection::Selection;
 use super::state::{Action, CallState, INLINE_NODES, NodeState};
 use super::target::{PerNode, Recipients, Target};
+use super::waiting::Waiting;
 use crate::client::grpc::{EncodedReply, upload};
 use crate::client::nested::BlockingCall;
 use crate::client::node::{Node, same_server};
@@ -79,10 +80,11 @@ impl InFlight {
         envelope: Envelope,
         retry: Option<Retry>,
         thrifty: Option<Thrifty>,
+        waited: Option<Box<Waiting>>,
         now: Instant,
     ) -> Self {
         let (method, deadline, nodes) = (envelope.method, envelope.deadline, target.nodes());
-        let (limit, number) = match nodes.first() {
+        let (limit, mut number) = match nodes.first() {
             Some(node) => {
                 let numbers = node.stream().call_ids();
                 (node.message_options().reply_limit, numbers.call())
@@ -96,8 +98,11 @@ impl InFlight {
                 (Source::NodeStreams(channel), events)
             }
         };
-        let attempts = (retry.is_some() || thrifty.is_some())
-            .then(|| Attempts::new(nodes, number, &envelope, retry));
+        if waited.as_ref().is_some_and(|it| it.is_nested) {
+            number = number.nested();
+        }
+        let attempts = (retry.is_some() || thrifty.is_some() || waited.is_some())
+            .then(|| Attempts::new(nodes, number, &envelope, retry, waited));
         let selection = thrifty.map(|thrifty| Selection::new(thrifty, method, deadline, now));
         Self {
             state: CallState::new(nodes.len(), now, deadline, retry, selection),
@@ -142,21 +147,24 @@ impl InFlight {
             Recipients::All => self.state.sent_at(first),
             Recipients::At(_) => self.refresh_timeout(),
         };
-        let Some(per_node) = per_node else {
+        if let Some(per_node) = per_node {
+            for index in indices {
+                let id = self.node(index).id();
+                if let Some(request) = per_node(request, id) {
+                    let request = self.encode(&request, [index]);
+                    self.send(&request, index, now);
+                } else {
+                    self.state.skip(index);
+                    self.release(index);
+                    skipped.push(id);
+                }
+            }
+        } else {
             let request = self.encode(request, indices.clone());
             indices.for_each(|index| self.send(&request, index, now));
-            return skipped;
-        };
-        for index in indices {
-            let id = self.node(index).id();
-            if let Some(request) = per_node(request, id) {
-                let request = self.encode(&request, [index]);
-                self.send(&request, index, now);
-            } else {
-                self.state.skip(index);
-                self.release(index);
-                skipped.push(id);
-            }
+        }
+        if let Some(attempts) = &mut self.attempts {
+            attempts.waited = None;
         }
         skipped
     }
@@ -220,6 +228,9 @@ impl InFlight {
                     return Err(Status::failed_precondition(text));
                 }
                 let origin = Origin::Call(*id, Request::new(channel, index, now, drain));
+                // A later call on another thread may have overtaken this one since its admission.
+                let waited = self.attempts.as_ref().and_then(|it| it.waited.as_ref());
+                let _order = waited.map(|it| it.hold_order(node)).transpose()?;
                 // A full queue fails one node of many, so that it cannot delay the others.
                 if is_single {
                     stream.send_or_wait(frame.clone(), origin).map(drop)

@@ -9,6 +9,7 @@ mod scope;
 mod selection;
 mod state;
 mod target;
+mod waiting;
 
 pub(crate) use encoded::Encoded;
 pub(crate) use scope::{CallKind, CallScope, Rejection};
@@ -60,7 +61,7 @@ impl<R: Message + Default + 'static> FanOut<R> {
     pub(crate) fn new<M: Method<Reply = R>>(
         target: Target,
         options: CallOptions,
-        scope: CallScope,
+        mut scope: CallScope,
     ) -> Self {
         let (deadline, now) = (scope.deadline, scope.started_at);
         let retry = options.retry_for(&M::DESCRIPTOR);
@@ -69,7 +70,14 @@ impl<R: Message + Default + 'static> FanOut<R> {
             Target::Node(_) => Envelope::with_timeout::<M>(options.metadata, deadline, now),
         };
         Self {
-            requests: InFlight::new(target, envelope, retry, options.thrifty, now),
+            requests: InFlight::new(
+                target,
+                envelope,
+                retry,
+                options.thrifty,
+                scope.take_waiting(),
+                now,
+            ),
             scope,
             reply: PhantomData,
         }

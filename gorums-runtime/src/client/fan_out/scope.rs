@@ -1,6 +1,6 @@
 //! The start and end that every kind of call shares.
 
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use futures::FutureExt;
 use tokio::time::Instant;
@@ -8,7 +8,8 @@ use tonic::Status;
 use tracing::span::EnteredSpan;
 
 use super::observer::CallObserver;
-use crate::client::admission::{Admission, CallClass, Destination, Permit};
+use super::waiting::{self, Waiting};
+use crate::client::admission::{Admission, CallClass, Destination, Permit, Verdict};
 use crate::client::configuration::Configuration;
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
@@ -16,12 +17,14 @@ use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, ClientCall, GROUP};
 use crate::observe::telemetry::CallSpan;
 use crate::rpc::status::never_sent;
-use crate::rpc::{CallOutcome, Deadline, DeadlineTimer, Method, MethodDescriptor};
+use crate::rpc::{CallOutcome, Deadline, DeadlineTimer, Method, MethodDescriptor, Transport};
+use crate::util::Tasks;
 
 /// The deadline, parent cancellation, admission permit, span, interceptors and metrics of one call.
 ///
 /// Dropping it before [`end`](Self::end) reports the call as cancelled.
 pub(crate) struct CallScope {
+    /// The start of the call, or the end of its wait for admission.
     pub(crate) started_at: Instant,
     pub(crate) deadline: Deadline,
     pub(crate) observer: CallObserver,
@@ -29,6 +32,7 @@ pub(crate) struct CallScope {
     parent_cancelled: ParentCancelled,
     span: CallSpan,
     permit: Option<Box<Permit>>,
+    waiting: Option<Box<Waiting>>,
 }
 
 /// The kind of a call, with its destination.
@@ -75,10 +79,13 @@ impl CallScope {
             parent_cancelled: options.parent_cancelled(),
             span: kind.span(*method, options),
             permit: None,
+            waiting: None,
         }
     }
 
     /// Runs the interceptors and checks whether the call may be sent. A rejection ends the scope.
+    ///
+    /// A call with replies must then wait for [`poll_admitted`](Self::poll_admitted).
     #[inline]
     pub(crate) fn admit<M: Method>(
         &mut self,
@@ -89,7 +96,56 @@ impl CallScope {
         self.intercept::<M>(kind, request, options)
             .map_err(Rejection::Interceptor)
             .and_then(|()| self.check(&M::DESCRIPTOR, kind, options))
-            .inspect_err(|rejection| self.reject(kind, rejection))
+            .inspect_err(|rejection| self.reject(kind, rejection))?;
+        // An upload has a connection of its own.
+        let is_upload = matches!(kind, CallKind::Node(_)) && M::DESCRIPTOR.streams_requests();
+        if let Some(ticket) = kind.admission().and_then(Admission::last_ticket)
+            && !self.is_waiting()
+            && !is_upload
+        {
+            kind.nodes().for_each(|node| node.order().overtake(ticket));
+        }
+        Ok(())
+    }
+
+    /// Returns whether admission control has queued the call.
+    #[inline]
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.waiting.is_some()
+    }
+
+    /// Polls a call that [is waiting](Self::is_waiting). It must send its requests as soon as it is admitted, because it
+    /// holds up its queue until then. A rejection ends the scope.
+    #[cold]
+    pub(crate) fn poll_admitted(
+        &mut self,
+        kind: CallKind<'_>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<(), Rejection>> {
+        let _span = self.enter();
+        let Some(waiting) = &mut self.waiting else {
+            return Poll::Ready(Ok(()));
+        };
+        let rejection = if waiting.poll_closed(cx).is_ready() {
+            Rejection::Closed
+        } else if self.parent_cancelled.poll_unpin(cx).is_ready() {
+            Rejection::ParentCancelled
+        } else if self.deadline.has_passed() {
+            Rejection::DeadlineExceeded
+        } else if let Some(permit) = ready!(waiting.poll_permit(kind.as_slice(), cx)) {
+            (self.permit, self.started_at) = (Some(permit), Instant::now());
+            return Poll::Ready(Ok(()));
+        } else {
+            Rejection::Overloaded
+        };
+        self.waiting = None;
+        self.reject(kind, &rejection);
+        Poll::Ready(Err(rejection))
+    }
+
+    #[inline]
+    pub(super) fn take_waiting(&mut self) -> Option<Box<Waiting>> {
+        self.waiting.take()
     }
 
     #[inline]
@@ -148,12 +204,9 @@ impl CallScope {
         {
             return Err(Rejection::NotIdempotent);
         }
-        match kind
-            .any_node()
-            .map(|node| &node.message_options().admission)
-        {
-            Some(Some(admission)) => self.acquire_permit(admission, method, kind, options),
-            _ => Ok(()),
+        match kind.admission() {
+            Some(admission) => self.acquire_permit(admission, method, kind, options, tasks),
+            None => Ok(()),
         }
     }
 
@@ -163,6 +216,7 @@ impl CallScope {
         method: &MethodDescriptor,
         kind: CallKind<'_>,
         options: &CallOptions,
+        tasks: &Tasks,
     ) -> Result<(), Rejection> {
         let is_exempt = options.never_shed || method.streams_requests() || method.streams_replies();
         // A call without a deadline cannot be late, so it neither shows overload nor suffers from it.
@@ -182,8 +236,16 @@ impl CallScope {
             group: group.and_then(|it| it.to_str().ok()?.parse().ok()),
             destination,
         };
-        let permit = admission.admit(class, self.started_at, deadline - self.started_at);
-        self.permit = Some(permit.ok_or(Rejection::Overloaded)?);
+        match admission.admit(class, self.started_at, deadline - self.started_at) {
+            Verdict::Send(permit) => self.permit = Some(permit),
+            Verdict::Wait(place) => {
+                let nodes = kind.as_slice();
+                let is_ordered = !method.is_concurrent()
+                    && nodes.first().map(Node::transport) == Some(Transport::NodeStream);
+                self.waiting = Some(Waiting::new(place, nodes, tasks, is_ordered));
+            }
+            Verdict::Shed => return Err(Rejection::Overloaded),
+        }
         Ok(())
     }
 
@@ -266,13 +328,23 @@ impl<'a> CallKind<'a> {
         }
     }
 
+    #[inline]
+    fn admission(self) -> Option<&'a Admission> {
+        self.any_node()?.message_options().admission.as_ref()
+    }
+
     /// Returns the nodes that the call is addressed to.
     pub(crate) fn nodes(self) -> impl Iterator<Item = &'a Node> {
-        let single = self.any_node().filter(|_| self.configuration().is_none());
-        self.configuration()
-            .into_iter()
-            .flat_map(Configuration::nodes)
-            .chain(single)
+        self.as_slice().iter()
+    }
+
+    fn as_slice(self) -> &'a [Node] {
+        match self {
+            Self::Quorum(nodes) | Self::Responses(nodes) | Self::Multicast(nodes) => {
+                nodes.as_slice()
+            }
+            Self::Node(node) | Self::Unicast(node) => std::slice::from_ref(node),
+        }
     }
 
     #[inline]
@@ -300,9 +372,7 @@ impl Rejection {
             Self::Closed => node.info().ended(),
             Self::DeadlineExceeded => Deadline::exceeded(),
             Self::ParentCancelled => ParentCancelled::status(),
-            Self::Overloaded => {
-                Status::resource_exhausted("shed by admission control; retry later")
-            }
+            Self::Overloaded => waiting::shed(),
             Self::NotIdempotent => Status::internal("the method is not declared idempotent"),
         };
         node.info().error(never_sent(&status))

@@ -634,13 +634,17 @@ impl ManagerBuilder {
     /// There is no limit until answers get late and calls then keep timing out for longer than one
     /// timeout. From then on, and until the queue has been gone for four timeouts, the manager
     /// limits the number of concurrent calls, so that they take about half of their timeout. A call
-    /// over the limit is not sent to any node. It fails immediately with `ResourceExhausted` (a quorum
-    /// call with [`Overloaded`](crate::errors::QuorumCallErrorKind::Overloaded)), and its
-    /// `may_be_handled()` is `false`. Enable it on all clients of a cluster.
+    /// over the limit waits in order, for up to a third of its timeout. After that it is *shed*: it fails
+    /// with `ResourceExhausted` (a quorum call with
+    /// [`Overloaded`](crate::errors::QuorumCallErrorKind::Overloaded)), and its `may_be_handled()` is
+    /// `false`. Enable it on all clients of a cluster.
+    ///
+    /// A waiting call is also shed if a later call in its lane reaches one of its nodes first, because
+    /// sending it would break the lane's order. That does not apply to `concurrent` methods or plain gRPC.
     ///
     /// Each method has a separate limit for each lane, group and destination (a configuration or a
     /// single node). The limit is at least one call. One-way calls, streaming calls and calls without
-    /// a deadline are never shed. Exempt others with
+    /// a deadline never wait and are never shed. Exempt others with
     /// [`CallOptions::never_shed`](crate::CallOptions::never_shed).
     pub fn admission_control(mut self) -> Self {
         self.messages.admission = Some(Admission::default());

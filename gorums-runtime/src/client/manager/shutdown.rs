@@ -17,10 +17,10 @@ impl Manager {
     /// Call this before the process exits. A quorum call returns while its stragglers are still on their way to the slower
     /// nodes, and a one-way call returns before its message has arrived.
     ///
-    /// It waits until each call with one reply has ended its last attempt, including retries and the replacements of a thrifty
-    /// call, and until the nodes have confirmed all one-way messages. It does not wait for streamed replies, or for calls that
-    /// start later. New one-way calls fail. A failed call is not an error here, because its caller or
-    /// [`node_errors`](Self::node_errors) reports it.
+    /// It waits until each call with one reply has ended its last attempt, including retries, the replacements of a thrifty
+    /// call and calls that wait for admission, and until the nodes have confirmed all one-way messages. It does not wait
+    /// for streamed replies, or for calls that start later. New one-way calls fail. A failed call is not an error here,
+    /// because its caller or [`node_errors`](Self::node_errors) reports it.
     ///
     /// It also announces the exit to nodes that have received one-way messages, so that their handlers are not cancelled. That
     /// can take up to a second if a node is silent.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
+use crate::client::admission::LaneOrder;
 use crate::client::grpc::{MessageStreams, StragglerTasks};
 use crate::client::node_state::NodeInfo;
 use crate::client::options::StragglerPolicy;
@@ -31,6 +32,7 @@ pub(crate) struct Lane {
     pub(crate) message_streams: MessageStreams,
     pub(super) stragglers: StragglerTasks,
     pub(super) one_way_permits: Arc<Semaphore>,
+    pub(super) order: LaneOrder,
 }
 
 impl Lane {
@@ -48,6 +50,7 @@ impl Lane {
             ),
             stragglers: StragglerTasks::new(limits.stragglers, info.tasks.clone()),
             one_way_permits: Arc::new(Semaphore::new(limits.one_way)),
+            order: LaneOrder::default(),
             channels,
             stream,
         })

@@ -21,6 +21,7 @@ use tonic::Status;
 
 use self::aliases::AliasWatch;
 use self::lanes::{Lane, Lanes};
+use crate::client::admission::LaneOrder;
 use crate::client::grpc::{MessageStreams, StragglerTasks};
 use crate::client::node_state::{Connections, Health, LastError, NodeError, NodeInfo, Reports};
 use crate::client::options::{CallOptions, MessageOptions, StragglerPolicy};
@@ -337,6 +338,10 @@ impl Node {
     /// Returns the node's plain gRPC stragglers.
     pub(crate) fn stragglers(&self) -> &StragglerTasks {
         &self.lane().stragglers
+    }
+
+    pub(crate) fn order(&self) -> &LaneOrder {
+        &self.lane().order
     }
 }
 
