@@ -63,6 +63,29 @@ impl Checker<'_> {
         self.has_expired(call, call.ended())
             || self.is_abandoned(call)
             || call.nodes.iter().any(is_cut_off)
+            || Exception::NodeRemoved.waives(Graceful, self.is_closed_during_removal(call))
+    }
+
+    /// Returns whether the caller's shutdown may have ended `call` before the removal of a node could fail it. A stalled task
+    /// can hold up that failure.
+    fn is_closed_during_removal(&self, call: &Call) -> bool {
+        let process = &self.history.processes[call.process];
+        let is_node = |host| {
+            call.nodes
+                .iter()
+                .any(|node| host == Host::Server(node.get()))
+        };
+        let is_under_way = |it: &Disruption| {
+            (it.cause, it.host) == (Cause::NodeRemoval, process.host)
+                && it.peer.is_some_and(is_node)
+                && (it.started..=self.after(it.started.max(call.started), TIMER_SLACK))
+                    .contains(&call.ended())
+                && call.started <= it.ended
+        };
+        process
+            .exit
+            .is_some_and(|exit| exit.started <= call.ended())
+            && self.history.disruptions.iter().any(is_under_way)
     }
 
     /// Returns whether `node` may miss the request of a completed call.
@@ -79,14 +102,22 @@ impl Checker<'_> {
             });
             limits.stragglers.is_some_and(|max| rivals.count() > max)
         };
-        let is_rejected = || {
-            self.exceeds_size_limit(call)
-                || self.is_reported(call, node, Code::ResourceExhausted, call.started)
-        };
         let expires = |expiry| self.expires_unhandled(id, call, node, expiry);
 
         // Once a later call has reached the node, no later event can explain the loss.
         let overtaken_at = self.overtaken_at(id, call, node).unwrap_or(Duration::MAX);
+        // A rejection that is on its way back when the stream ends is reported as the loss of that stream.
+        let is_rejection_lost = || {
+            let arrival = self.after(overtaken_at, MAX_TRANSIT);
+            (self.causes(call, node, arrival).next().is_some()
+                || self.is_cut_off(call, node, arrival))
+                && self.is_reported(call, node, Code::Unavailable, overtaken_at)
+        };
+        let is_rejected = || {
+            self.exceeds_size_limit(call)
+                || self.is_reported(call, node, Code::ResourceExhausted, call.started)
+                || is_rejection_lost()
+        };
 
         self.causes(call, node, overtaken_at).next().is_some()
             || self.is_cut_off(call, node, overtaken_at)
