@@ -1,5 +1,6 @@
 //! Runs seeds on all cores, and reports those that fail, panic, leak or hang.
 
+use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, LazyLock, Mutex, Once};
@@ -9,6 +10,7 @@ use std::{env, panic, thread};
 use peak_alloc::PeakAlloc;
 use tokio::runtime::{Builder, Runtime};
 
+use crate::checks::Rare;
 use crate::delays::Delays;
 use crate::scenario::{Feature, Mode, Scenario};
 use crate::world::World;
@@ -32,6 +34,7 @@ static PANICS: Mutex<Vec<(String, String)>> = Mutex::new(Vec::new());
 struct Outcome {
     violations: Vec<String>,
     timeline: Vec<String>,
+    reached: Vec<Rare>,
 }
 
 pub(crate) fn run_seeds(mode: Mode, default_count: u64) {
@@ -48,13 +51,18 @@ pub(crate) fn run_seeds(mode: Mode, default_count: u64) {
     let (with, without) = (features("WITH"), features("WITHOUT"));
 
     let failed = Mutex::new(Vec::new());
+    let coverage = Mutex::new(BTreeMap::from(Rare::ALL.map(|event| (event, 0))));
     let work = || {
         while let Some(seed) = next_seed() {
             let scenario = Scenario::new(seed, mode, &with, &without);
             let Outcome {
                 mut violations,
                 timeline,
+                reached,
             } = supervise(scenario.clone());
+            for event in reached {
+                *coverage.lock().unwrap().entry(event).or_default() += 1;
+            }
             if !violations.is_empty() {
                 if count == 1 {
                     println!("{}", timeline.join("\n"));
@@ -70,6 +78,8 @@ pub(crate) fn run_seeds(mode: Mode, default_count: u64) {
             scope.spawn(work);
         }
     });
+    let coverage = coverage.into_inner().unwrap();
+    println!("seeds that reached each rare event: {coverage:?}");
     let mut failed = failed.into_inner().unwrap();
     failed.sort_unstable();
     assert!(
@@ -77,6 +87,14 @@ pub(crate) fn run_seeds(mode: Mode, default_count: u64) {
         "{} of {count} seeds failed: {failed:?}",
         failed.len()
     );
+    if mode == Mode::Simulated && without.is_empty() {
+        for (event, seeds) in coverage {
+            assert!(
+                seeds > 0 || count < event.min_seeds(),
+                "none of {count} seeds reached {event:?}"
+            );
+        }
+    }
     let leaked = HEAP.current_usage().saturating_sub(baseline);
     assert!(
         leaked <= MAX_LEAKED_BYTES,
@@ -170,12 +188,14 @@ fn run(scenario: &Scenario) -> Outcome {
     }
     let history = world.history();
     let violations = checks::violations(scenario, &history);
-    if violations.is_empty() {
-        return Outcome::default();
-    }
+    let timeline = (!violations.is_empty()).then(|| history.timeline());
     Outcome {
         violations,
-        timeline: history.timeline(),
+        timeline: timeline.unwrap_or_default(),
+        reached: Rare::ALL
+            .into_iter()
+            .filter(|event| event.is_in(&history))
+            .collect(),
     }
 }
 

@@ -5,6 +5,7 @@ mod exceptions;
 mod overload;
 
 pub(crate) use exceptions::{Exception, Guarantee};
+pub(crate) use overload::Rare;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

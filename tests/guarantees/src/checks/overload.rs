@@ -8,7 +8,7 @@ use gorums_runtime::tonic::Code;
 
 use super::Guarantee::{Ends, Graceful};
 use super::{Checker, Exception, TIMER_SLACK};
-use crate::history::{Call, RunEnd};
+use crate::history::{Call, History, RunEnd};
 use crate::plan::Kind;
 use crate::scenario::Feature;
 
@@ -20,6 +20,43 @@ pub(super) fn is_skip(error: &NodeError) -> bool {
         .status()
         .message()
         .starts_with("the replica is overloaded")
+}
+
+/// An event that needs a lasting overload. If no seed reaches it, its checks are idle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Rare {
+    BacklogSkip,
+    SemaphoreSkip,
+    Shed,
+}
+
+impl Rare {
+    pub(crate) const ALL: [Self; 3] = [Self::BacklogSkip, Self::SemaphoreSkip, Self::Shed];
+
+    /// Returns the number of seeds that must reach the event. About five of them do.
+    pub(crate) fn min_seeds(self) -> u64 {
+        match self {
+            Self::BacklogSkip => 300,
+            Self::SemaphoreSkip => 500,
+            Self::Shed => 750,
+        }
+    }
+
+    pub(crate) fn is_in(self, history: &History) -> bool {
+        let has_run = |id, node| {
+            history
+                .runs
+                .iter()
+                .any(|run| (run.call, run.node) == (id, node))
+        };
+        let calls = history.calls.iter().enumerate();
+        let mut errors = calls.flat_map(|(id, call)| call.errors.iter().map(move |it| (id, it)));
+        match self {
+            Self::BacklogSkip => errors.any(|(id, it)| is_skip(it) && !has_run(id, it.node_id())),
+            Self::SemaphoreSkip => history.runs.iter().any(|run| run.has(RunEnd::Skipped)),
+            Self::Shed => errors.any(|(_, it)| it.status().message().starts_with("shed by")),
+        }
+    }
 }
 
 impl Checker<'_> {
