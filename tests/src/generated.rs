@@ -10,6 +10,11 @@ pub mod counter_with_quorums {
     gorums_runtime::include_proto!("counter_with_quorums");
 }
 
+/// Generated from `tests/proto/courier.proto`.
+pub mod courier {
+    gorums_runtime::include_proto!("courier");
+}
+
 /// Generated from `tests/proto/disk.proto`.
 pub mod disk {
     gorums_runtime::include_proto!("disk");

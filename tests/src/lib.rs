@@ -6,6 +6,7 @@ use std::time::Duration;
 use gorums_runtime::Transport;
 
 pub mod authority;
+pub mod courier;
 pub mod generated;
 pub mod golden;
 pub mod member;

@@ -2,5 +2,6 @@
 
 pub(crate) mod channel;
 pub(crate) mod dial;
+pub(crate) mod flow;
 pub(crate) mod io;
 pub(crate) mod tls;

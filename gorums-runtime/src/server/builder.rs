@@ -18,10 +18,14 @@ use super::serve::BoundServer;
 use super::service::Health;
 use super::service::{ReplicaServer, Router, Servable, ServiceName};
 use super::tonic_options::{PING_INTERVAL, PING_TIMEOUT, recommended_server, with_window};
+use crate::net::flow::TAG_HEADER_BYTES;
 use crate::net::io::{KeepAlive, Window};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::RotatingCredentials;
 use crate::util::timer_or;
+
+/// The default limit of hyper 1 on the headers of a request.
+const DEFAULT_MAX_HEADER_BYTES: u32 = 16 * 1024;
 
 /// A server for replicas, over node streams and plain gRPC, and for other gRPC services.
 ///
@@ -70,7 +74,8 @@ impl Server {
     pub fn new(services: impl Servable<Router>) -> Self {
         Self {
             router: services.into_service().for_one_server(),
-            transport: recommended_server(tonic::transport::Server::builder()),
+            transport: recommended_server(tonic::transport::Server::builder())
+                .http2_max_header_list_size(DEFAULT_MAX_HEADER_BYTES + TAG_HEADER_BYTES),
             is_configured: false,
             #[cfg(feature = "_tls-any")]
             tls: None,
@@ -124,6 +129,9 @@ impl Server {
     /// This hands the keepalive timeout over to tonic, which also closes connections that are merely slow. Unless you
     /// set tonic's keepalive options yourself, call [`keep_alive`](Self::keep_alive) afterwards.
     ///
+    /// The window of a connection always adapts to the link and to the [`memory_budget`](Self::memory_budget), so tonic's
+    /// `initial_connection_window_size` and `http2_adaptive_window` have no effect.
+    ///
     /// tonic's `timeout` bounds plain gRPC calls only, because tonic sees a node stream as one call that is answered at
     /// once. [`ReplicaServer::timeout`] bounds the handlers of both transports.
     ///
@@ -148,13 +156,14 @@ impl Server {
         self
     }
 
-    /// Sets the HTTP/2 flow control window for requests: the bytes that a client may send on one stream before this
+    /// Sets the largest HTTP/2 flow control window for requests: the bytes that a client may send on one stream before this
     /// server has read them. [`ManagerBuilder::window_size`](crate::ManagerBuilder::window_size) does the same for replies.
     ///
     /// To fill a link, a stream needs about 1.5 times the bandwidth-delay product. The default is 20 MiB.
     ///
-    /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as large, up to 2 GiB, and
-    /// bounds the unread data of a connection. Windows reserve no memory, but untrusted clients can fill them.
+    /// The value is clamped to between 64 KiB and 1 GiB. The data in flight on a connection starts at 1 MiB, and grows with the
+    /// bandwidth-delay product as far as the [`memory_budget`](Self::memory_budget) allows. To use a window in full, give the
+    /// server a budget of 16 times its size.
     pub fn window_size(mut self, bytes: usize) -> Self {
         self.transport = with_window(self.transport, Window::new(bytes));
         self
@@ -226,6 +235,13 @@ impl Server {
     /// Limits the size of messages, on both transports; see [`Router::max_message_size`].
     pub fn max_message_size(mut self, bytes: usize) -> Self {
         self.router = self.router.max_message_size(bytes);
+        self
+    }
+
+    /// Limits the memory for the requests and replies of all clients, on both transports; see [`Router::memory_budget`]. The
+    /// default is 1 GiB.
+    pub fn memory_budget(mut self, bytes: usize) -> Self {
+        self.router = self.router.memory_budget(bytes);
         self
     }
 

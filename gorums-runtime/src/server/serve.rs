@@ -1,6 +1,7 @@
 //! Binds a server, serves its connections and shuts it down.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::task::Poll;
 
 use futures::future::BoxFuture;
@@ -210,6 +211,7 @@ impl Server {
         let mut policy = ClosePolicy {
             close: CancellationToken::new(),
             stopping: CancellationToken::new(),
+            memory: Arc::clone(router.memory()),
             handshake_timeout: self.handshake_timeout,
             stall_timeout: router.stall_timeout(),
             grace: self.grace,
@@ -251,6 +253,10 @@ impl Server {
             streams.cancel();
             stopping.cancel();
         };
+        // `FlowControl` sizes the connection's window. One of h2's would fill up with the requests that wait for memory.
+        transport = transport
+            .initial_connection_window_size(u32::MAX >> 1)
+            .http2_adaptive_window(None);
         if self.keep_alive.is_some() {
             // `Http2Io` enforces the timeout.
             transport = transport.http2_keepalive_timeout(Some(MAX_TIMER));

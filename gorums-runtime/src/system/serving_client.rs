@@ -11,8 +11,8 @@ impl ManagerBuilder {
     /// The calls arrive on the node streams that this process opens, so it does not need to listen. Handlers run as on
     /// a server: in request order unless they call [`release`](crate::Context::release), and within the router's
     /// [`StreamLimits`](crate::server::StreamLimits). [`Context::peer`](crate::Context::peer) returns the node's id.
-    /// Requests beyond [`queue_limit`](Self::queue_limit) are rejected, because backpressure would also block the
-    /// replies to this process's own calls.
+    /// A current server waits while those limits are reached. Any other one has its requests beyond
+    /// [`queue_limit`](Self::queue_limit) rejected, because not reading them would also block the replies to this process.
     ///
     /// Servers with [`Server::clients`](crate::Server::clients) can make such calls, and so can servers of Gorums for
     /// Go. The streams are opened immediately, as with [`keep_connected`](Self::keep_connected).

@@ -1,5 +1,6 @@
-//! Locks, panic handling, formatting and task groups.
+//! Locks, byte budgets, panic handling, formatting and task groups.
 
+mod budget;
 pub(crate) mod delay;
 mod duration;
 mod flag;
@@ -10,6 +11,7 @@ mod sync;
 mod task;
 mod token_bucket;
 
+pub(crate) use budget::{ByteBudget, CapacityWait, MemoryBudget, Purpose, Reservation};
 pub(crate) use delay::delayable;
 pub(crate) use duration::{MAX_TIMER, timer_or};
 pub(crate) use flag::Flag;

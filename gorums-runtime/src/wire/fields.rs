@@ -106,6 +106,12 @@ impl RawMetadata {
         EntryIter(&self.0)
     }
 
+    /// Returns the size of the encoding.
+    #[inline]
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
     /// Returns the size of the heap allocation, if any.
     pub(crate) fn memory(&self) -> usize {
         if self.0.spilled() {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use http::{HeaderMap, HeaderValue};
+
 use crate::rpc::MethodDescriptor;
 
 /// The gRPC service of node streams.
@@ -30,7 +32,10 @@ pub(crate) const FLUSH_NAME: &[u8] = b"stream.Gorums.Flush";
 pub(crate) const ACCEPTED: &str = "gorums-accepted";
 
 /// The header that announces support for the protocol extensions.
-pub(crate) const EXTENSIONS: &str = "gorums-ext";
+pub(super) const EXTENSIONS: &str = "gorums-ext";
+
+/// The header that announces support for credit, and the metadata key of its messages.
+pub(crate) const CREDIT: &str = "gorums-credit";
 
 /// The header that lists the payload encodings that its sender accepts, separated by commas.
 pub(super) const ACCEPT_ENCODING: &str = "gorums-accept-encoding";
@@ -68,3 +73,36 @@ pub(crate) const BLOCKED_NOTICE: &str = "gorums-held-turn";
 /// The header that makes a plain gRPC stream of one-way messages report failures. If both ends send it, the response has
 /// a `google.rpc.Status` for each failed message instead of one reply.
 pub(crate) const FAILURES: &str = "gorums-failures";
+
+/// The part of the protocol that the other end of a stream supports. Each includes the ones before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Support {
+    Base,
+    Extensions,
+    Credit,
+}
+
+impl Support {
+    pub(crate) fn of(headers: &HeaderMap) -> Self {
+        match (
+            headers.contains_key(EXTENSIONS),
+            headers.contains_key(CREDIT),
+        ) {
+            (false, _) => Self::Base,
+            (true, false) => Self::Extensions,
+            (true, true) => Self::Credit,
+        }
+    }
+
+    pub(crate) fn announce(self, headers: &mut HeaderMap) {
+        for (name, level) in [(EXTENSIONS, Self::Extensions), (CREDIT, Self::Credit)] {
+            if self >= level {
+                headers.insert(name, HeaderValue::from_static("1"));
+            }
+        }
+    }
+
+    pub(crate) fn is_extended(self) -> bool {
+        self >= Self::Extensions
+    }
+}

@@ -22,7 +22,7 @@ use tonic::body::Body;
 use tonic::{Code, Status};
 
 use super::fields::{field, key, varint};
-use super::headers::{ACCEPT_ENCODING, EXTENSIONS, FLUSH_NAME, KEEP_ALIVE, PROXIED};
+use super::headers::{ACCEPT_ENCODING, CREDIT, EXTENSIONS, FLUSH_NAME, KEEP_ALIVE, PROXIED};
 use super::prefix::{PREFIX_BYTES, decode_prefix, encode_prefix};
 use crate::rpc::{refuse_calls, status};
 
@@ -60,7 +60,7 @@ pub(crate) fn adapt_headers(headers: &mut HeaderMap) {
         CONTENT_TYPE,
         HeaderValue::from_static("application/grpc+gorums"),
     );
-    for name in [ACCEPT_ENCODING, EXTENSIONS, KEEP_ALIVE, PROXIED] {
+    for name in [ACCEPT_ENCODING, CREDIT, EXTENSIONS, KEEP_ALIVE, PROXIED] {
         headers.remove(name);
     }
     refuse_calls(headers);

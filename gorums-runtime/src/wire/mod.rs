@@ -4,6 +4,7 @@ mod body;
 mod budget;
 mod buffer;
 mod compression;
+mod credit;
 mod decode;
 mod encode;
 mod fields;
@@ -18,15 +19,19 @@ mod send_queue;
 pub(crate) use body::{
     AttachReverse, InterleavedBody, MessageSource, QueueBody, ReverseBody, WholeMessages,
 };
-pub(crate) use budget::{ByteBudget, Capacity};
+pub(crate) use budget::Capacity;
 pub(crate) use buffer::{GrpcFrame, Payload};
 pub(crate) use compression::{Algorithm, Compressor, Decompressor};
+pub(crate) use credit::{
+    Grant, INITIAL_CREDIT_BYTES, REPORT_STEP_BYTES, REQUEST_COST_BYTES, SendCredit, Usage,
+};
 pub(crate) use decode::{RpcStatus, StreamMessage, replace_entries};
 pub(crate) use encode::{CANCEL, END, MessageHeader, MethodName};
 pub(crate) use fields::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, RawMetadata};
 pub(crate) use headers::{
-    ACCEPTED, BLOCKED_NOTICE, CLIENT, EXTENSIONS, FAILURES, FLUSH, FLUSH_NAME, FOLLOWS, GOAWAY,
+    ACCEPTED, BLOCKED_NOTICE, CLIENT, CREDIT, FAILURES, FLUSH, FLUSH_NAME, FOLLOWS, GOAWAY,
     KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MIN_CLIENT_KEEP_ALIVE, PATH, PROXIED, SERVICE, STREAM,
+    Support,
 };
 pub(crate) use ids::{
     CallNumber, ClientId, FROM_SERVER, HashCallNumber, StreamNumber, StreamNumbers,
@@ -35,5 +40,5 @@ pub(crate) use prefix::{PREFIX_BYTES, decode_prefix, encode_prefix};
 #[cfg(any(test, feature = "_fuzz"))]
 pub(crate) use reader::Deframer;
 pub(crate) use reader::{MessageReader, Received};
-pub(crate) use send_buffer::Batch;
+pub(crate) use send_buffer::{Batch, MAX_BATCH_BYTES};
 pub(crate) use send_queue::{BatchSource, Queue, QueueState, ReplyTo};

@@ -63,6 +63,12 @@ impl MessageReader {
         self.deframer.is_between_messages()
     }
 
+    /// Returns the size of the message that is being assembled, so far.
+    #[inline]
+    pub(crate) fn partial_bytes(&self) -> usize {
+        self.deframer.partial.len()
+    }
+
     /// Returns the next buffered message, if it is complete. An error ends the stream.
     #[inline]
     pub(crate) fn next(&mut self) -> Result<Option<Received<'_>>, Status> {
@@ -76,6 +82,11 @@ impl MessageReader {
     /// Returns the encoding of the last complete message from [`next`](Self::next).
     pub(crate) fn last(&self) -> &[u8] {
         self.deframer.last()
+    }
+
+    /// Frees the last message before a pause.
+    pub(crate) fn forget_last(&mut self) {
+        self.deframer.assembled = Bytes::new();
     }
 
     /// Waits for more bytes. Returns false at the end of the stream. Call it only after [`next`](Self::next) has

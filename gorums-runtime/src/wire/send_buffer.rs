@@ -6,12 +6,13 @@ use bytes::{Bytes, BytesMut};
 use tokio::time::Instant;
 
 use super::buffer::GrpcFrame;
+use super::credit::REQUEST_COST_BYTES;
 use super::ids::CallNumber;
 use super::prefix::{PREFIX_BYTES, decode_prefix, encode_prefix};
 use crate::rpc::SendNotifier;
 
 /// The limit on a batch, unless a single message is larger. Without batching, h2 would flush each message separately.
-const MAX_BATCH_BYTES: usize = 64 * 1024;
+pub(crate) const MAX_BATCH_BYTES: usize = 64 * 1024;
 
 /// The initial capacity for small messages, in bytes.
 const INITIAL_CAPACITY_BYTES: usize = 2 * GrpcFrame::MAX_SMALL_BYTES;
@@ -61,6 +62,8 @@ struct Popped {
 pub(crate) struct Batch {
     chunks: Vec<Bytes>,
     notifiers: Vec<SendNotifier>,
+    /// The credit that the messages from a [`SendBuffer`] use.
+    cost: usize,
     /// The size to which the batch is padded.
     min_bytes: usize,
 }
@@ -166,6 +169,7 @@ impl SendBuffer {
         {
             self.finish_chunk();
             batch.chunks.extend(self.chunks.drain(..));
+            batch.cost += self.bytes + self.numbers.len() * REQUEST_COST_BYTES;
             self.removed += self.numbers.len() as u64;
             self.numbers.clear();
             self.bytes = 0;
@@ -206,6 +210,7 @@ impl SendBuffer {
                     .deadline
                     .is_some_and(|deadline| deadline <= Instant::now());
             if !is_expired && !message.is_cancelled {
+                batch.cost += len + REQUEST_COST_BYTES;
                 batch.chunks.push(message.bytes);
                 batch.notifiers.extend(message.notifier);
             }
@@ -271,21 +276,6 @@ impl SendBuffer {
         }
     }
 
-    /// Removes and returns the control messages, which are those without a number.
-    pub(super) fn split_off_control(&mut self) -> Self {
-        let (mut before, mut control) = (std::mem::replace(self, Self::new()), Self::new());
-        while let Some(message) = before.pop() {
-            if message.number.is_some() {
-                self.requeue(message);
-            } else {
-                control.requeue(message);
-            }
-        }
-        // Indices have only decreased, so the cancellations still apply.
-        self.cancelled = before.cancelled;
-        control
-    }
-
     /// Returns the call numbers of the queued messages.
     pub(super) fn numbers(&self) -> impl Iterator<Item = CallNumber> {
         self.numbers.iter().copied().flatten()
@@ -314,6 +304,22 @@ fn pop_at<T>(values: &mut VecDeque<(u64, T)>, index: u64) -> Option<T> {
 }
 
 impl Batch {
+    pub(super) fn add_control(&mut self, messages: Bytes) {
+        self.chunks.push(messages);
+    }
+
+    /// Returns the size of the messages.
+    #[inline]
+    pub(crate) fn bytes(&self) -> usize {
+        self.chunks.iter().map(Bytes::len).sum()
+    }
+
+    /// Returns the credit that the requests use.
+    #[inline]
+    pub(crate) fn cost(&self) -> usize {
+        self.cost
+    }
+
     /// Requests that the last message be padded until the batch has at least `min_bytes`.
     pub(crate) fn pad(&mut self, min_bytes: usize) {
         self.min_bytes = min_bytes;
@@ -330,6 +336,7 @@ impl Batch {
             chunks => chunks.concat().into(),
         };
         self.chunks.clear();
+        self.cost = 0;
         match std::mem::take(&mut self.min_bytes) {
             min_bytes if bytes.len() < min_bytes && !bytes.is_empty() => padded(&bytes, min_bytes),
             _ => bytes,

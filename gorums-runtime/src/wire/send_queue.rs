@@ -9,12 +9,12 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::budget::{Backpressure, ByteBudget, Capacity, UsageReporter};
+use super::budget::{Backpressure, Capacity, UsageReporter};
 use super::buffer::GrpcFrame;
 use super::ids::{CallNumber, StreamNumber, StreamNumbers};
 use super::send_buffer::{Batch, SendBuffer};
 use crate::rpc::SendNotifier;
-use crate::util::Mutex;
+use crate::util::{ByteBudget, Mutex};
 
 /// A queue from which an HTTP body takes batches.
 pub(crate) trait BatchSource: Debug + Send + Sync {
@@ -75,11 +75,11 @@ impl Queue {
     #[inline]
     pub(crate) fn push_reply(&self, frame: &GrpcFrame, call: ReplyTo) -> bool {
         let mut state = self.state.lock();
-        let (bytes, alone) = (frame.as_slice().len(), state.len() == 0);
+        let (bytes, queued) = (frame.as_slice().len(), state.bytes());
         let has_room = match &self.backpressure {
             Some(backpressure) => {
                 bytes <= GrpcFrame::MAX_SMALL_BYTES
-                    || backpressure.budget().has_capacity(bytes, alone)
+                    || backpressure.budget().has_capacity(bytes, Some(queued))
             }
             None => true,
         };
@@ -132,9 +132,23 @@ impl Queue {
         self.push_within(self.capacity, frame, ReplyTo::default())
     }
 
-    /// Adds a control message, which may exceed the queue's capacity; see [`QueueState::push_control`].
-    pub(crate) fn push_control(&self, frame: &GrpcFrame) {
-        self.state.lock().push_control(frame, self.capacity);
+    /// Queues a small message, such as a cancellation, even if the queue is full. It is dropped only far beyond that.
+    pub(crate) fn push_small(&self, frame: &GrpcFrame) {
+        let Capacity { messages, bytes } = self.capacity;
+        let capacity = Capacity {
+            messages: messages.saturating_mul(2).max(MIN_SMALL_MESSAGES),
+            bytes: bytes.saturating_mul(2).saturating_add(MAX_CONTROL_BYTES),
+        };
+        if frame.as_slice().len() <= GrpcFrame::MAX_SMALL_BYTES {
+            self.push_within(capacity, frame, ReplyTo::default());
+        }
+    }
+
+    /// Sends a grant of credit ahead of the queued messages, in place of an unsent one.
+    pub(crate) fn push_grant(&self, frame: &GrpcFrame) {
+        let mut state = self.state.lock();
+        state.control.clear();
+        state.push_control(frame);
     }
 
     /// Queues a message once the queue is at most a quarter full, which leaves capacity for senders that cannot wait.
@@ -237,7 +251,7 @@ impl BatchSource for Queue {
         batch: &mut Batch,
         cx: &mut Context<'_>,
     ) -> Poll<bool> {
-        let taken = ready!(self.state.lock().poll_take(stream, batch, cx));
+        let taken = ready!(self.state.lock().poll_take(stream, true, batch, cx));
         if taken {
             self.capacity_freed.notify_waiters();
         }
@@ -245,13 +259,18 @@ impl BatchSource for Queue {
     }
 }
 
-/// The queue length below which a control message is always accepted.
-const MIN_CONTROL_MESSAGES: usize = 4096;
+/// The queue length below which [`Queue::push_small`] accepts a message, whatever the capacity.
+const MIN_SMALL_MESSAGES: usize = 4096;
+
+/// The limit on unsent control messages. Only a peer that has stopped reading lets them pile up.
+const MAX_CONTROL_BYTES: usize = 4 * 1024 * 1024;
 
 /// The state of a send queue, without a lock.
 #[derive(Debug)]
 pub(crate) struct QueueState {
     buffer: SendBuffer,
+    /// The control messages of the current stream. They overtake the other messages.
+    control: Vec<u8>,
     /// The stream that may take messages. The queue outlives its streams.
     stream: StreamNumber,
     /// The time at which the current stream first polled the queue.
@@ -271,6 +290,7 @@ impl QueueState {
     pub(crate) fn new(stream: StreamNumber) -> Self {
         Self {
             buffer: SendBuffer::new(),
+            control: Vec::new(),
             stream,
             opened: None,
             closed: false,
@@ -281,7 +301,7 @@ impl QueueState {
         }
     }
 
-    /// Returns the number of messages.
+    /// Returns the number of messages, apart from control messages.
     pub(crate) fn len(&self) -> usize {
         self.buffer.len()
     }
@@ -320,7 +340,7 @@ impl QueueState {
     /// with the current stream, because they refer to its calls.
     pub(crate) fn hand_over(&mut self, next: StreamNumber) -> Self {
         let current = Self {
-            buffer: self.buffer.split_off_control(),
+            control: std::mem::take(&mut self.control),
             ..Self::new(self.stream)
         };
         self.switch_stream(next);
@@ -331,6 +351,7 @@ impl QueueState {
     fn switch_stream(&mut self, next: StreamNumber) {
         self.stream = next;
         self.opened = None;
+        self.control = Vec::new();
         // The old stream's writer must notice that it has ended.
         self.wake();
     }
@@ -401,15 +422,11 @@ impl QueueState {
         self.push(frame, call.number, None);
     }
 
-    /// Queues a small control message, such as a cancellation, and wakes the writer. The message is dropped only if the
-    /// queue is far beyond its `capacity`.
-    pub(crate) fn push_control(&mut self, frame: &GrpcFrame, capacity: Capacity) {
-        let max_len = capacity
-            .messages
-            .saturating_mul(2)
-            .max(MIN_CONTROL_MESSAGES);
-        if self.len() < max_len && frame.as_slice().len() <= GrpcFrame::MAX_SMALL_BYTES {
-            self.push(frame, None, None);
+    /// Queues a small control message, such as a cancellation, and wakes the writer.
+    pub(crate) fn push_control(&mut self, frame: &GrpcFrame) {
+        let frame = frame.as_slice();
+        if self.control.len() < MAX_CONTROL_BYTES && frame.len() <= GrpcFrame::MAX_SMALL_BYTES {
+            self.control.extend_from_slice(frame);
             self.wake();
         }
     }
@@ -432,11 +449,13 @@ impl QueueState {
         }
     }
 
-    /// Fills `batch` with the next messages for `stream`. Returns `false` if the stream has ended.
+    /// Fills `batch` with the next messages for `stream`, or only with control messages unless it `has_credit`. Returns
+    /// `false` if the stream has ended.
     #[inline]
     pub(crate) fn poll_take(
         &mut self,
         stream: StreamNumber,
+        has_credit: bool,
         batch: &mut Batch,
         cx: &mut Context<'_>,
     ) -> Poll<bool> {
@@ -446,8 +465,9 @@ impl QueueState {
         if self.opened.is_none() {
             self.opened = Some(Instant::now());
         }
-        if self.buffer.len() == 0 {
-            if self.closed {
+        let has_messages = has_credit && self.buffer.len() > 0;
+        if !has_messages && self.control.is_empty() {
+            if self.closed && self.buffer.len() == 0 {
                 return Poll::Ready(false);
             }
             self.yielded = false;
@@ -457,9 +477,16 @@ impl QueueState {
         if self.should_yield() {
             return pin!(tokio::task::yield_now()).poll(cx).map(|()| false);
         }
-        self.was_batched = self.buffer.len() > 1;
-        self.buffer.take(batch);
-        self.report_usage();
+        let has_control = !self.control.is_empty();
+        if has_control {
+            batch.add_control(std::mem::take(&mut self.control).into());
+        }
+        // Adding a large message to the batch would copy it.
+        if has_messages && !(has_control && self.buffer.is_backed_up()) {
+            self.was_batched = self.buffer.len() > 1;
+            self.buffer.take(batch);
+            self.report_usage();
+        }
         Poll::Ready(true)
     }
 

@@ -296,7 +296,7 @@ async fn reconnected_client_gets_a_new_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn full_client_backlog_rejects_requests_but_not_its_own_calls() {
+async fn full_client_backlog_loses_no_request_and_holds_up_no_own_call() {
     let pool = Clients::new();
     let mut fixture = Fixture::with(0, pool, |options| options).await;
     let slow = fixture.cluster.service(1);
@@ -315,14 +315,9 @@ async fn full_client_backlog_rejects_requests_but_not_its_own_calls() {
     assert!(fixture.server().call(request(200)).await.is_ok());
     fixture.cluster.gate.open();
     assert!(soon("the reply", waiting).await.expect("no panic").is_ok());
-    let mut refused = 0;
     for call in calls {
-        if let Err(error) = soon("an end", call).await.expect("no panic") {
-            assert_eq!(error.status().code(), Code::ResourceExhausted);
-            refused += 1;
-        }
+        assert!(soon("a reply", call).await.expect("no panic").is_ok());
     }
-    assert!((50..100).contains(&refused), "{refused} were refused");
 }
 
 #[tokio::test(start_paused = true)]

@@ -65,6 +65,10 @@ async fn burst_passes_a_low_stream_limit() {
 #[tokio::test]
 async fn window_for_requests_has_megabytes() {
     for kind in Kind::installed() {
+        if matches!(kind, Kind::HaproxyTcp) {
+            // The window is the server's own, which starts small.
+            continue;
+        }
         let proxy = Running::start(kind, Server::new(Cluster::start(0).router(1))).await;
         let socket = TcpStream::connect(proxy.address).await.expect("it listens");
         let mut builder = h2::client::Builder::new();

@@ -441,7 +441,7 @@ impl ManagerBuilder {
     /// 20 MiB for a node stream, which all calls share, and 2 MiB for each plain gRPC call.
     ///
     /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as large,
-    /// up to 2 GiB. Windows are limits and reserve no memory.
+    /// up to 2 GiB. The data in flight starts at 1 MiB, and grows with the bandwidth-delay product.
     ///
     /// ```
     /// // 10 Gbit/s with a round trip of 30 ms.
@@ -511,6 +511,12 @@ impl ManagerBuilder {
     /// they do not know fails all calls on the stream. This has no effect with [`Transport::Grpc`].
     pub fn legacy_protocol(mut self) -> Self {
         self.messages.is_legacy = true;
+        self
+    }
+
+    #[cfg(feature = "_simulation")]
+    pub(crate) fn without_credit(mut self) -> Self {
+        self.messages.support = crate::wire::Support::Extensions;
         self
     }
 

@@ -32,6 +32,9 @@ pub(crate) trait ParentCall: Send + Sync {
         None
     }
 
+    /// Records that the handler makes a call of its own.
+    fn record_call(&self) {}
+
     /// Returns whether the caller has cancelled the call.
     fn is_abandoned(&self) -> bool;
 
@@ -55,6 +58,12 @@ pub(crate) fn current() -> Option<Arc<dyn ParentCall>> {
 #[inline]
 pub(crate) fn is_nested() -> bool {
     CURRENT.try_with(|it| it.borrow().is_some()) == Ok(true)
+}
+
+/// Records a call by the handler that is being polled on this thread. Returns `false` if there is none.
+#[inline]
+pub(crate) fn record_call() -> bool {
+    CURRENT.try_with(|it| it.borrow().as_ref().map(|it| it.record_call()).is_some()) == Ok(true)
 }
 
 pin_project! {

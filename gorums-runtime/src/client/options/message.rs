@@ -10,7 +10,7 @@ use crate::client::admission::Admission;
 use crate::observe::metrics::ClientMeter;
 use crate::rpc::{MessageSize, Side};
 use crate::util::{TokenBucket, debug_fields, metadata_keys};
-use crate::wire::Capacity;
+use crate::wire::{Capacity, Support};
 
 /// The message options shared by all nodes of a manager.
 #[derive(Clone)]
@@ -27,6 +27,8 @@ pub(crate) struct MessageOptions {
     pub(crate) stream_keep_alive: Option<Duration>,
     /// Whether node streams use the protocol of Gorums v0.7 to v0.11.
     pub(crate) is_legacy: bool,
+    /// The part of the protocol that node streams announce.
+    pub(crate) support: Support,
     pub(crate) send_compressed: Option<CompressionEncoding>,
     pub(crate) accept_compressed: Vec<CompressionEncoding>,
     pub(crate) interceptors: ClientInterceptors,
@@ -52,6 +54,7 @@ impl MessageOptions {
             reply_limit: DEFAULT_REPLY_LIMIT,
             stream_keep_alive: Some(Self::STREAM_KEEP_ALIVE),
             is_legacy: false,
+            support: Support::Credit,
             send_compressed: None,
             accept_compressed: Vec::new(),
             interceptors: ClientInterceptors::default(),

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::client::nested::is_nested;
+use crate::client::nested;
 use crate::util::Mutex;
-use crate::wire::{CallNumber, StreamNumbers};
+use crate::wire::{CallNumber, FROM_SERVER, StreamNumbers};
 
 /// Allocator of one manager's call and stream ids. Clones share the counters.
 ///
@@ -38,7 +38,8 @@ impl CallIds {
     #[inline]
     pub(crate) fn call(&self) -> CallNumber {
         let number = CallNumber::call(self.0.calls.fetch_add(1, Ordering::Relaxed));
-        self.marked(if is_nested() { number.nested() } else { number })
+        let is_nested = nested::record_call();
+        self.marked(if is_nested { number.nested() } else { number })
     }
 
     /// Allocates the id of a one-way call.
@@ -46,6 +47,11 @@ impl CallIds {
         self.marked(CallNumber::one_way(
             self.0.one_way.fetch_add(1, Ordering::Relaxed),
         ))
+    }
+
+    /// Returns the call number bit that marks these calls and their control messages.
+    pub(super) fn direction(&self) -> u64 {
+        if self.0.from_server { FROM_SERVER } else { 0 }
     }
 
     fn marked(&self, number: CallNumber) -> CallNumber {

@@ -21,7 +21,7 @@ impl DrainingStream {
     /// Starts to drain the stream of `queue`, and tells the server that no more requests follow on it.
     pub(super) fn new(mut queue: QueueState, unacked: Unacked, in_flight: usize) -> Self {
         if let Some(frame) = last_request_marker() {
-            queue.push(&frame, None, None);
+            queue.push_control(&frame);
         }
         Self {
             queue,

@@ -32,7 +32,7 @@ use crate::rpc::{Deadline, NodeId, claimed_id};
 use crate::util::{Mutex, PollOnWake};
 use crate::wire::{
     BLOCKED_NOTICE, CallNumber, Capacity, KEEP_ALIVE, QueueBody, ReverseBody, StreamMessage,
-    StreamNumber,
+    StreamNumber, Support,
 };
 
 /// The time after which a stream without response headers counts as connected.
@@ -263,18 +263,21 @@ impl Driver {
             own_keepalive,
             connection,
             server,
-            is_extended,
+            support,
             may_be_followed,
         } = match opened {
             Ok(opened) => opened,
             Err(end) => return end,
         };
         if let Some(reverse) = &mut reverse {
-            reverse.set_extended(is_extended);
+            reverse.set_support(support);
         }
         let opened = {
             let mut state = self.state.lock();
-            state.open(is_extended);
+            state.open(support.is_extended());
+            if support == Support::Credit {
+                state.enable_credit(self.call_ids.direction());
+            }
             state.queue().opened().unwrap_or(start)
         };
         self.info.health.record_opening(opened - start);

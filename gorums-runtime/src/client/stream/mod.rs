@@ -41,7 +41,7 @@ use crate::client::node_state::NodeInfo;
 use crate::net::channel::Channels;
 use crate::rpc::{Deadline, has_node_id};
 use crate::util::debug_fields;
-use crate::wire::{CallNumber, GrpcFrame, StreamMessage};
+use crate::wire::{CallNumber, Grant, GrpcFrame, StreamMessage};
 
 /// The node stream to one node.
 ///
@@ -101,6 +101,11 @@ impl NodeStream {
 
     /// Delivers a reply that arrived on the reverse stream.
     pub(crate) fn deliver(&self, reply: StreamMessage<'_>) {
+        if let Some(grant) = Grant::decode(&reply) {
+            let mut state = self.0.state.lock();
+            let stream = state.queue().stream();
+            return state.grant(stream, grant);
+        }
         let at = Instant::now();
         let arrival = Arrival {
             opened: self.0.state.lock().queue().opened().unwrap_or(at),

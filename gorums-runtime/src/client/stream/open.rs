@@ -25,9 +25,9 @@ use crate::net::channel::{Channels, ConnectionHandle, send};
 use crate::rpc::{Deadline, MessageSize, ServerId, status};
 use crate::util::Mutex;
 use crate::wire::{
-    AttachReverse, CLIENT, ClientId, Compressor, Decompressor, EXTENSIONS, FOLLOWS,
-    InterleavedBody, KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MessageReader, PATH, PROXIED,
-    QueueBody, ReverseBody, STREAM, StreamNumber, legacy,
+    AttachReverse, CLIENT, ClientId, Compressor, Decompressor, FOLLOWS, InterleavedBody,
+    KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MessageReader, PATH, PROXIED, QueueBody, ReverseBody,
+    STREAM, StreamNumber, Support, legacy,
 };
 
 /// Opens successive streams to one node.
@@ -62,8 +62,7 @@ pub(super) struct OpenedStream {
     pub(super) own_keepalive: Option<KeepaliveSender>,
     pub(super) connection: ConnectionHandle,
     pub(super) server: Option<ServerId>,
-    /// Whether the node supports the extensions of the protocol.
-    pub(super) is_extended: bool,
+    pub(super) support: Support,
     /// Whether the next stream may be opened before this one has ended.
     pub(super) may_be_followed: bool,
 }
@@ -200,7 +199,7 @@ impl Opener {
             // A lane opens one stream at a time, so the latest connection carries this one.
             connection: self.channels.connection(),
             server,
-            is_extended: head.headers.contains_key(EXTENSIONS),
+            support: Support::of(&head.headers),
             may_be_followed: head.headers.contains_key(FOLLOWS),
         })
     }
@@ -237,7 +236,7 @@ impl Opener {
         self.decompressor().announce(&mut headers);
         headers.insert(TE, HeaderValue::from_static("trailers"));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
-        headers.insert(EXTENSIONS, HeaderValue::from_static("1"));
+        self.options.support.announce(&mut headers);
         headers.insert(PROXIED, HeaderValue::from_static("1"));
         if let Some(process) = &self.lane_of {
             headers.insert(LANE_OF, process.header());
@@ -329,17 +328,17 @@ impl http_body::Body for HeldBody {
 pub(crate) struct ReverseStream {
     /// Attaches the request body to the stream. `None` once used.
     requests: Mutex<Option<AttachReverse>>,
-    is_extended: bool,
+    support: Support,
     /// Cancelled when the client's stream has ended.
     gone: CancellationToken,
 }
 
 impl ReverseStream {
     /// Creates a reverse stream. The caller must cancel `gone` when the client disconnects.
-    pub(crate) fn new(requests: AttachReverse, is_extended: bool, gone: CancellationToken) -> Self {
+    pub(crate) fn new(requests: AttachReverse, support: Support, gone: CancellationToken) -> Self {
         Self {
             requests: Mutex::new(Some(requests)),
-            is_extended,
+            support,
             gone,
         }
     }
@@ -368,7 +367,7 @@ impl ReverseStream {
             keepalive: KeepaliveMonitor::negotiated(&HeaderMap::new()),
             own_keepalive: None,
             connection: channels.connection(),
-            is_extended: self.is_extended,
+            support: self.support,
             may_be_followed: false,
             server: None,
         })

@@ -18,8 +18,8 @@ use super::state::Arrival;
 use crate::net::channel::ConnectionHandle;
 use crate::rpc::ServerId;
 use crate::wire::{
-    CANCEL, FROM_SERVER, GOAWAY, MessageHeader, MessageReader, MethodName, Received, RpcStatus,
-    StreamMessage, StreamNumber,
+    CANCEL, FROM_SERVER, GOAWAY, Grant, INITIAL_CREDIT_BYTES, MessageHeader, MessageReader,
+    MethodName, Received, RpcStatus, StreamMessage, StreamNumber, Usage,
 };
 
 /// The reader yields after this many reads or bytes, so that callers can consume replies before
@@ -113,11 +113,7 @@ impl Reader<'_> {
         if let Some(sender) = &mut self.own_keepalive
             && let Some(frame) = sender.poll(self.messages.bytes(), cx)
         {
-            let mut state = self.driver.state.lock();
-            // After a half-close, it would stay in the queue and look like an unsent request.
-            if state.queue().stream() != self.stream || !state.queue().is_closed() {
-                state.notify(self.stream, &frame);
-            }
+            self.driver.state.lock().notify(self.stream, &frame);
         }
     }
 
@@ -149,7 +145,11 @@ impl Reader<'_> {
                 && is_reverse_call(&message)
             {
                 if message.method().is_empty() && message.has(CANCEL) {
-                    reverse.cancel(messages.last());
+                    reverse.pass_control(messages.last());
+                } else if let Some(usage) = Usage::decode(&message) {
+                    if !reverse.pass_control(messages.last()) {
+                        grant_for_rejections(driver, *stream, usage);
+                    }
                 } else if let Err(status) = reverse.take(messages.last()) {
                     reject_last(driver, *stream, messages, &status);
                 }
@@ -157,6 +157,10 @@ impl Reader<'_> {
             }
             if message.number() == 0 && message.has(GOAWAY) {
                 goaway_notice.cancel();
+                continue;
+            }
+            if let Some(grant) = Grant::decode(&message) {
+                driver.state.lock().grant(*stream, grant);
                 continue;
             }
             *replied |= driver.deliver(&message, &arrival, woken);
@@ -208,6 +212,15 @@ fn fail(driver: &Driver, reply: StreamMessage<'_>, status: &Status, arrival: &Ar
     woken.into_iter().for_each(Waker::wake);
 }
 
+/// Grants credit for reverse calls while no session handles them, so that they fail instead of waiting.
+#[cold]
+fn grant_for_rejections(driver: &Driver, stream: StreamNumber, usage: Usage) {
+    let grant = Grant(usage.used.saturating_add(INITIAL_CREDIT_BYTES));
+    if let Some(frame) = grant.encode(FROM_SERVER) {
+        driver.state.lock().notify(stream, &frame);
+    }
+}
+
 /// Rejects the most recently received reverse call.
 #[cold]
 fn reject_last(driver: &Driver, stream: StreamNumber, messages: &MessageReader, status: &Status) {
@@ -217,7 +230,7 @@ fn reject_last(driver: &Driver, stream: StreamNumber, messages: &MessageReader, 
     }
 }
 
-/// Rejects a reverse call. The rejection is dropped if the send queue is full.
+/// Rejects a reverse call. The rejection is dropped if the node has stopped reading.
 fn reject(driver: &Driver, stream: StreamNumber, request: &StreamMessage<'_>, status: &Status) {
     let status = RpcStatus::from_status(status);
     let head = MessageHeader {

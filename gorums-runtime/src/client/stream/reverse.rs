@@ -12,9 +12,13 @@ use tonic::body::Body;
 
 use super::draining::last_request_marker;
 use crate::client::node_state::NodeInfo;
+use crate::net::io::Window;
 use crate::rpc::NodeId;
 use crate::util::{Mutex, RwLock};
-use crate::wire::{AttachReverse, Capacity, GrpcFrame, MessageSource, Queue, QueueBody};
+use crate::wire::{
+    AttachReverse, Capacity, GrpcFrame, MessageSource, Queue, QueueBody, REQUEST_COST_BYTES,
+    Support,
+};
 
 /// How long a draining stream must go without a reverse call before it accepts no more. The node
 /// needs time to switch to the next stream, and flow control may hold back its last calls.
@@ -25,8 +29,7 @@ const MAX_QUIET_PERIODS: u32 = 60;
 
 /// Serves the calls that nodes make to this client.
 pub(crate) trait ReverseServer: fmt::Debug + Send + Sync {
-    /// Starts a session for the calls of `node`. `requests` uses the node stream encoding, and
-    /// `is_extended` tells whether the node supports the protocol extensions. One-way handlers can
+    /// Starts a session for the calls of `node`. `requests` uses the node stream encoding. One-way handlers can
     /// outlive the session, until `closed` is cancelled.
     ///
     /// # Errors
@@ -35,7 +38,7 @@ pub(crate) trait ReverseServer: fmt::Debug + Send + Sync {
     fn open(
         &self,
         node: NodeId,
-        is_extended: bool,
+        support: Support,
         requests: Body,
         closed: CancellationToken,
     ) -> Result<ReverseSession, Status>;
@@ -85,7 +88,7 @@ pub(super) struct ReverseCalls {
     closed: CancellationToken,
     /// Whether the node ended the stream itself.
     has_departed: AtomicBool,
-    is_extended: bool,
+    support: Support,
     /// The capacity of the session's request queue.
     capacity: Capacity,
     /// Whether a call, or part of one, has arrived in the current quiet period.
@@ -117,7 +120,7 @@ impl ReverseCalls {
             node: node.id,
             closed: node.tasks.closed().child_token(),
             has_departed: AtomicBool::new(false),
-            is_extended: false,
+            support: Support::Base,
             capacity,
             is_active: AtomicBool::new(false),
             state: Mutex::new(SessionState::Unopened(replies)),
@@ -148,7 +151,7 @@ impl ReverseCalls {
             SessionState::Open { requests, ended } => {
                 // The marker queues behind the calls that the session has not read yet.
                 if let Some(marker) = last_request_marker() {
-                    requests.push_control(&marker);
+                    requests.push_small(&marker);
                 }
                 ended.clone()
             }
@@ -160,13 +163,19 @@ impl ReverseCalls {
         ended.cancelled().await;
     }
 
-    /// Records whether the node supports the protocol extensions.
-    pub(super) fn set_extended(&mut self, is_extended: bool) {
-        self.is_extended = is_extended;
+    /// Records what the node supports. The queue must take all requests that have credit.
+    pub(super) fn set_support(&mut self, support: Support) {
+        self.support = support;
+        if support == Support::Credit {
+            let window = Window::NODE_STREAM.stream() as usize;
+            let Capacity { messages, bytes } = &mut self.capacity;
+            *messages = messages.saturating_add(window / REQUEST_COST_BYTES);
+            *bytes = bytes.saturating_add(window);
+        }
     }
 
-    /// Enqueues an encoded request. There is no backpressure, because it would also block the
-    /// replies on this stream.
+    /// Enqueues an encoded request. The stream is read even if the queue is full, because it also
+    /// carries the replies to this client.
     ///
     /// # Errors
     ///
@@ -183,12 +192,14 @@ impl ReverseCalls {
         )))
     }
 
-    /// Passes on an encoded cancellation. It bypasses the limit on requests, since its handler may be the one that
-    /// holds them up.
-    pub(super) fn cancel(&self, message: &[u8]) {
-        if let SessionState::Open { requests, .. } = &*self.state.lock() {
-            requests.push_control(&GrpcFrame::received(message));
-        }
+    /// Passes on an encoded control message. It bypasses the limit on requests, since a cancelled handler may be the one
+    /// that holds them up. Returns `false` if no session is running.
+    pub(super) fn pass_control(&self, message: &[u8]) -> bool {
+        let SessionState::Open { requests, .. } = &*self.state.lock() else {
+            return false;
+        };
+        requests.push_small(&GrpcFrame::received(message));
+        has_session(requests)
     }
 
     /// Returns the session's request queue. The first call opens the session.
@@ -196,8 +207,7 @@ impl ReverseCalls {
         let mut state = self.state.lock();
         match &*state {
             SessionState::Unopened(_) => {}
-            // A session that has ended no longer holds the queue.
-            SessionState::Open { requests, .. } if Arc::strong_count(requests) > 1 => {
+            SessionState::Open { requests, .. } if has_session(requests) => {
                 return Ok(Arc::clone(requests));
             }
             _ => return Err(not_served()),
@@ -205,7 +215,7 @@ impl ReverseCalls {
         let server = self.service.get().ok_or_else(not_served)?;
         let queue = Arc::new(Queue::new(self.capacity));
         let body = Body::new(QueueBody::new(Arc::clone(&queue), queue.stream()));
-        let session = server.open(self.node, self.is_extended, body, self.closed.clone())?;
+        let session = server.open(self.node, self.support, body, self.closed.clone())?;
         let open = SessionState::Open {
             requests: Arc::clone(&queue),
             ended: session.ended,
@@ -216,6 +226,11 @@ impl ReverseCalls {
         }
         Ok(queue)
     }
+}
+
+/// Returns whether a session reads `requests`. One that has ended no longer holds the queue.
+fn has_session(requests: &Arc<Queue>) -> bool {
+    Arc::strong_count(requests) > 1
 }
 
 /// Returns the error for reverse calls while no server is running.

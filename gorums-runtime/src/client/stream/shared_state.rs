@@ -35,7 +35,11 @@ impl SharedState {
         if !state.has_capacity(frame.as_slice().len()) {
             return Err(origin);
         }
+        let is_nested = origin.is_nested();
         let needs_open = state.send(frame, origin);
+        if is_nested {
+            state.mark_nested();
+        }
         let task = state.take_writer();
         drop(state);
         if let Some(task) = task {

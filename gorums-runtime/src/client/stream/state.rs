@@ -13,13 +13,14 @@ use super::draining::DrainingStream;
 use super::reply_channel::{Event, ReplyChannel};
 use super::stragglers::{Stragglers, TimerChange};
 use super::unacked::{RequestEnd, SMALL_FRAME_BYTES, Unacked};
+use crate::client::nested;
 use crate::client::node_state::{Attempt, DrainToken};
 use crate::client::options::StragglerPolicy;
 use crate::rpc::status::never_sent;
 use crate::rpc::{Deadline, SendNotifier, ServerId};
 use crate::wire::{
-    Batch, CANCEL, CallNumber, Capacity, END, GrpcFrame, HashCallNumber, MessageHeader, QueueState,
-    StreamMessage, StreamNumber,
+    Batch, CANCEL, CallNumber, Capacity, END, Grant, GrpcFrame, HashCallNumber, MessageHeader,
+    QueueState, SendCredit, StreamMessage, StreamNumber,
 };
 
 /// The maximum number of cancellations buffered until the response headers arrive.
@@ -36,6 +37,7 @@ const MAX_RETAINED_REQUESTS: usize = 1024;
 pub(super) struct StreamState {
     capacity: Capacity,
     queue: QueueState,
+    credit: SendCredit,
     /// Whether the current stream has been opened, or is being opened.
     is_started: bool,
     /// Messages waiting for queue capacity, in FIFO order. New messages do not overtake them.
@@ -115,6 +117,15 @@ impl Origin {
     fn number(&self) -> CallNumber {
         match self {
             Self::Call(number, _) | Self::OneWay(number, _) => *number,
+        }
+    }
+
+    /// Returns whether a handler may be waiting for the message. Call it on the sender's task.
+    #[inline]
+    pub(super) fn is_nested(&self) -> bool {
+        match self {
+            Self::Call(number, _) => CallNumber::is_nested(number.get()),
+            Self::OneWay(..) => nested::record_call(),
         }
     }
 }
@@ -200,6 +211,7 @@ impl StreamState {
         Self {
             capacity,
             queue: QueueState::new(stream),
+            credit: SendCredit::default(),
             is_started: false,
             parked: VecDeque::new(),
             requests: HashMap::default(),
@@ -268,9 +280,19 @@ impl StreamState {
     /// Parks a message until the queue has capacity. It is then enqueued even if its caller is not
     /// polled.
     pub(super) fn park(&mut self, frame: GrpcFrame, origin: Origin) -> NeedsOpen {
+        let is_nested = origin.is_nested();
         self.parked.push_back((frame.shrink(), origin));
+        if is_nested {
+            self.mark_nested();
+            self.queue.wake();
+        }
         // Capacity may have been freed since the caller checked.
         self.admit()
+    }
+
+    /// Records that the latest message comes from a handler. The node must learn of it if it waits for credit.
+    pub(super) fn mark_nested(&mut self) {
+        self.credit.add_nested(self.queue.len() + self.parked.len());
     }
 
     /// Removes a parked message, and returns its request. The caller must then call `admit`, since
@@ -307,11 +329,19 @@ impl StreamState {
         cx: &mut Context<'_>,
     ) -> Poll<bool> {
         if let Some(draining) = self.draining(stream) {
-            return draining.queue.poll_take(stream, batch, cx);
+            return draining.queue.poll_take(stream, true, batch, cx);
         }
-        let before = self.queue.bytes();
-        let taken = self.queue.poll_take(stream, batch, cx);
-        if self.unacked.add_frame(before - self.queue.bytes()) {
+        if let Some(report) = self.credit.report() {
+            self.queue.push_control(&report);
+        }
+        let before = self.queue.len();
+        let taken = self
+            .queue
+            .poll_take(stream, self.credit.allows(), batch, cx);
+        let (left, parked) = (self.queue.len(), self.parked.len());
+        self.credit
+            .spend(batch.cost(), before - left, left + parked);
+        if self.unacked.add_frame(batch.bytes()) {
             batch.pad(SMALL_FRAME_BYTES);
         }
         if !self.parked.is_empty() {
@@ -342,6 +372,20 @@ impl StreamState {
             for number in numbers {
                 self.send_cancel(self.queue.stream(), number);
             }
+        }
+    }
+
+    /// Makes the current stream's requests wait for credit. `direction` is the call number bit of its calls.
+    pub(super) fn enable_credit(&mut self, direction: u64) {
+        self.credit.enable(direction);
+        self.queue.wake();
+    }
+
+    /// Applies a grant that has arrived on `stream`.
+    pub(super) fn grant(&mut self, stream: StreamNumber, grant: Grant) {
+        if self.queue.stream() == stream {
+            self.credit.grant(grant);
+            self.queue.wake();
         }
     }
 
@@ -504,11 +548,10 @@ impl StreamState {
 
     /// Sends a control message on `stream`, unless that has ended.
     pub(super) fn notify(&mut self, stream: StreamNumber, frame: &GrpcFrame) {
-        let capacity = self.capacity;
         if self.queue.stream() == stream {
-            self.queue.push_control(frame, capacity);
+            self.queue.push_control(frame);
         } else if let Some(draining) = self.draining(stream) {
-            draining.queue.push_control(frame, capacity);
+            draining.queue.push_control(frame);
         }
     }
 
@@ -593,8 +636,14 @@ impl StreamState {
         let queue = self.queue.hand_over(next);
         self.draining
             .push(DrainingStream::new(queue, unacked, in_flight.count()));
-        self.cancellations = Cancellations::Unknown(Vec::new());
+        self.reset_negotiation();
         NeedsOpen(true)
+    }
+
+    /// Forgets what the node has announced, because the next stream may reach another server.
+    fn reset_negotiation(&mut self) {
+        self.cancellations = Cancellations::Unknown(Vec::new());
+        self.credit.reset();
     }
 
     /// Records that the node ended `stream` with OK. If the client had sent its last request, all of them were handled.
@@ -636,7 +685,7 @@ impl StreamState {
         }
         self.requests.shrink_to_fit();
         self.is_started = false;
-        self.cancellations = Cancellations::Unknown(Vec::new());
+        self.reset_negotiation();
         let notifiers = self.queue.end_stream(next);
         Interrupted {
             requests,

@@ -14,6 +14,7 @@ use super::connector::Connector;
 use super::options::ConnectionOptions;
 use super::preface::PrefacedIo;
 use super::resolver::Resolver;
+use crate::net::flow::FlowControl;
 use crate::net::io::{Http2Io, KeepAlive};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::ClientTls;
@@ -221,6 +222,7 @@ impl Dial {
             None => (connection, proved),
         };
         stage.reach(Stage::HTTP2);
+        let connection = Box::pin(FlowControl::client(connection));
         let connection = Http2Io::new(connection, Side::Client, self.keep_alive);
         Ok(Established {
             connection: PrefacedIo::handshake(connection, opening).await?,

@@ -1,4 +1,4 @@
-//! Follows the HTTP/2 frames in one direction of a connection.
+//! Reads and writes the HTTP/2 frames that h2 0.4 does not expose.
 
 /// The bytes that a client sends before its first frame.
 pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -7,28 +7,148 @@ pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// section 6.5.2), and an HTTP/2 proxy does not forward it.
 pub(crate) const DIRECT_MARKER: &[u8] = &[0xf0, 0x2a, 0, 0, 0, 1];
 
-pub(super) const SETTINGS_ACK: &[u8] = &[0, 0, 0, SETTINGS, ACK, 0, 0, 0, 0];
+pub(super) const SETTINGS_ACK: &[u8] = &[0, 0, 0, FrameKind::SETTINGS.0, ACK, 0, 0, 0, 0];
 
 /// The size of a frame header: length (3 bytes), type, flags and stream id (4 bytes).
 pub(crate) const HEADER_BYTES: usize = 9;
 
-// Frame types.
-const HEADERS: u8 = 1;
-pub(super) const SETTINGS: u8 = 4;
-const PING: u8 = 6;
-const GOAWAY: u8 = 7;
-const CONTINUATION: u8 = 9;
-/// A type that every peer must ignore (RFC 9113, section 5.5).
-pub(super) const UNASSIGNED: u8 = 0x2a;
+/// The size of every window before the first SETTINGS or WINDOW_UPDATE frame.
+pub(crate) const DEFAULT_WINDOW_BYTES: i64 = 65_535;
+
+/// The identifier of SETTINGS_INITIAL_WINDOW_SIZE.
+const INITIAL_WINDOW: [u8; 2] = [0, 4];
 
 // Frame flags.
 pub(super) const ACK: u8 = 1;
+const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
+const PADDED: u8 = 8;
+
+/// The type of a frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FrameKind(pub(super) u8);
+
+impl FrameKind {
+    pub(crate) const DATA: Self = Self(0);
+    pub(crate) const HEADERS: Self = Self(1);
+    pub(crate) const RST_STREAM: Self = Self(3);
+    pub(crate) const SETTINGS: Self = Self(4);
+    const PING: Self = Self(6);
+    pub(crate) const GOAWAY: Self = Self(7);
+    pub(crate) const WINDOW_UPDATE: Self = Self(8);
+    const CONTINUATION: Self = Self(9);
+    /// A type that every peer must ignore (RFC 9113, section 5.5).
+    pub(crate) const UNASSIGNED: Self = Self(0x2a);
+}
+
+/// The header of a frame.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FrameHeader {
+    /// The size of the payload.
+    pub(crate) len: usize,
+    pub(crate) kind: FrameKind,
+    flags: u8,
+    pub(crate) stream: u32,
+}
+
+impl FrameHeader {
+    /// Parses the header at the start of `bytes`, if it is complete.
+    #[inline]
+    pub(crate) fn parse(bytes: &[u8]) -> Option<Self> {
+        let &[a, b, c, kind, flags, stream @ ..] = bytes.first_chunk::<HEADER_BYTES>()?;
+        Some(Self {
+            len: u32::from_be_bytes([0, a, b, c]) as usize,
+            kind: FrameKind(kind),
+            flags,
+            // The first bit is reserved.
+            stream: u32::from_be_bytes(stream) & (u32::MAX >> 1),
+        })
+    }
+
+    #[inline]
+    pub(crate) fn encode(self) -> [u8; HEADER_BYTES] {
+        let [_, a, b, c] = (self.len as u32).to_be_bytes();
+        let [d, e, f, g] = self.stream.to_be_bytes();
+        [a, b, c, self.kind.0, self.flags, d, e, f, g]
+    }
+
+    pub(crate) fn is_ack(self) -> bool {
+        self.flags & ACK != 0
+    }
+
+    pub(crate) fn is_padded(self) -> bool {
+        self.flags & PADDED != 0
+    }
+
+    pub(crate) fn ends_stream(self) -> bool {
+        matches!(self.kind, FrameKind::DATA | FrameKind::HEADERS) && self.flags & END_STREAM != 0
+    }
+
+    pub(crate) fn ends_header_block(self) -> bool {
+        self.is_in_header_block() && self.flags & END_HEADERS != 0
+    }
+
+    /// Returns whether any frame may follow this one. A header block must be contiguous.
+    pub(crate) fn allows_any_frame(self) -> bool {
+        !self.is_in_header_block() || self.ends_header_block()
+    }
+
+    fn is_in_header_block(self) -> bool {
+        matches!(self.kind, FrameKind::HEADERS | FrameKind::CONTINUATION)
+    }
+
+    /// Moves the end of a header block to a further frame of `len` bytes, and returns that frame's header.
+    pub(crate) fn continue_block(&mut self, len: usize) -> Self {
+        self.flags &= !END_HEADERS;
+        Self {
+            len,
+            kind: FrameKind::CONTINUATION,
+            flags: END_HEADERS,
+            stream: self.stream,
+        }
+    }
+}
 
 /// Returns the size of the first frame in `bytes` with its header, if that header is complete.
 pub(crate) fn frame_len(bytes: &[u8]) -> Option<usize> {
-    let &[a, b, c, ..] = bytes.first_chunk::<HEADER_BYTES>()?;
-    Some(HEADER_BYTES + u32::from_be_bytes([0, a, b, c]) as usize)
+    FrameHeader::parse(bytes).map(|header| HEADER_BYTES + header.len)
+}
+
+/// Appends a WINDOW_UPDATE frame. Stream 0 stands for the connection.
+pub(crate) fn push_window_update(output: &mut Vec<u8>, stream: u32, increment: u32) {
+    push_frame(
+        output,
+        FrameKind::WINDOW_UPDATE,
+        stream,
+        &increment.to_be_bytes(),
+    );
+}
+
+/// Appends a SETTINGS frame that sets the initial window of all streams.
+pub(crate) fn push_initial_window(output: &mut Vec<u8>, bytes: u32) {
+    let payload = [&INITIAL_WINDOW[..], &bytes.to_be_bytes()].concat();
+    push_frame(output, FrameKind::SETTINGS, 0, &payload);
+}
+
+fn push_frame(output: &mut Vec<u8>, kind: FrameKind, stream: u32, payload: &[u8]) {
+    let (len, flags) = (payload.len(), 0);
+    output.extend_from_slice(
+        &FrameHeader {
+            len,
+            kind,
+            flags,
+            stream,
+        }
+        .encode(),
+    );
+    output.extend_from_slice(payload);
+}
+
+/// Returns the initial window in the `payload` of a SETTINGS frame.
+pub(crate) fn initial_window_in(payload: &[u8]) -> Option<u32> {
+    let mut parameters = payload.as_chunks::<6>().0.iter();
+    let parameter = parameters.find(|it| it.starts_with(&INITIAL_WINDOW))?;
+    parameter.last_chunk().copied().map(u32::from_be_bytes)
 }
 
 /// A parser of frame headers, for the events that h2 0.4 and hyper 1 do not report.
@@ -89,16 +209,18 @@ impl FrameScanner {
     }
 
     #[inline]
-    fn record(&mut self, [a, b, c, kind, flags, ..]: [u8; HEADER_BYTES]) {
-        self.remaining = u32::from_be_bytes([0, a, b, c]) as usize;
-        self.allows_any_frame = true;
-        match kind {
-            HEADERS | CONTINUATION => self.allows_any_frame = flags & END_HEADERS != 0,
-            PING if flags & ACK == 0 => self.pings += 1,
-            PING => self.ping_acks += 1,
-            SETTINGS if flags & ACK == 0 => self.settings += 1,
-            SETTINGS => self.settings_acks += 1,
-            GOAWAY => self.has_goaway = true,
+    fn record(&mut self, header: [u8; HEADER_BYTES]) {
+        let Some(header) = FrameHeader::parse(&header) else {
+            return;
+        };
+        self.remaining = header.len;
+        self.allows_any_frame = header.allows_any_frame();
+        match header.kind {
+            FrameKind::PING if header.is_ack() => self.ping_acks += 1,
+            FrameKind::PING => self.pings += 1,
+            FrameKind::SETTINGS if header.is_ack() => self.settings_acks += 1,
+            FrameKind::SETTINGS => self.settings += 1,
+            FrameKind::GOAWAY => self.has_goaway = true,
             _ => {}
         }
     }
@@ -111,17 +233,17 @@ mod tests {
     #[test]
     fn chunking_does_not_affect_events_or_boundaries() {
         let frames = [
-            (PING, 0),
-            (HEADERS, 0),
-            (CONTINUATION, END_HEADERS),
-            (PING, ACK),
-            (GOAWAY, 0),
+            (FrameKind::PING.0, 0),
+            (FrameKind::HEADERS.0, 0),
+            (FrameKind::CONTINUATION.0, END_HEADERS),
+            (FrameKind::PING.0, ACK),
+            (FrameKind::GOAWAY.0, 0),
         ];
         let (mut bytes, mut boundaries) = (PREFACE.to_vec(), Vec::new());
         for (kind, flags) in frames {
             bytes.extend([0, 0, 8, kind, flags, 0, 0, 0, 0]);
-            bytes.extend([GOAWAY; 8]);
-            boundaries.extend((kind != HEADERS).then_some(bytes.len()));
+            bytes.extend([FrameKind::GOAWAY.0; 8]);
+            boundaries.extend((kind != FrameKind::HEADERS.0).then_some(bytes.len()));
         }
         for size in 1..=bytes.len() {
             let (mut scanner, mut position) = (FrameScanner::with_preface(), 0);

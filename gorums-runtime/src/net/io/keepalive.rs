@@ -12,7 +12,7 @@ use futures::FutureExt;
 use tokio::time::Instant;
 
 use super::BoxedConnection;
-use super::frames::UNASSIGNED;
+use super::frames::FrameKind;
 use crate::rpc::{Deadline, DeadlineTimer};
 
 /// The settings for HTTP/2 keepalive pings, which are also sent on idle connections.
@@ -79,7 +79,7 @@ impl Watchdog {
 }
 
 /// An empty frame that the peer ignores. A PING would count against the ping limit of gRPC servers.
-const HEARTBEAT_FRAME: &[u8] = &[0, 0, 0, UNASSIGNED, 0, 0, 0, 0, 0];
+const HEARTBEAT_FRAME: &[u8] = &[0, 0, 0, FrameKind::UNASSIGNED.0, 0, 0, 0, 0, 0];
 
 /// A heartbeat is due when this much has arrived without any write, and data still arrives after [`HEARTBEAT_DELAY`].
 const HEARTBEAT_AFTER_BYTES: usize = 4096;

@@ -8,7 +8,10 @@ mod settings;
 mod silence;
 
 pub(crate) use coop::{BulkTransfer, IoBudget, mark_bulk};
-pub(crate) use frames::{DIRECT_MARKER, HEADER_BYTES, PREFACE, frame_len};
+pub(crate) use frames::{
+    DEFAULT_WINDOW_BYTES, DIRECT_MARKER, FrameHeader, FrameKind, HEADER_BYTES, PREFACE, frame_len,
+    initial_window_in, push_initial_window, push_window_update,
+};
 pub(crate) use http2::Http2Io;
 pub(crate) use keepalive::KeepAlive;
 pub(crate) use settings::{MAX_FRAME_BYTES, Window};

@@ -11,14 +11,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::frames::{ACK, FrameScanner, SETTINGS, SETTINGS_ACK, UNASSIGNED};
+use super::frames::{ACK, FrameKind, FrameScanner, SETTINGS_ACK};
 use crate::rpc::{Deadline, DeadlineTimer};
 use crate::util::Flag;
 
 /// The number of silent intervals after which a server counts as gone.
 const MAX_SILENT_INTERVALS: u32 = 3;
 
-const EMPTY_SETTINGS: &[u8] = &[0, 0, 0, SETTINGS, 0, 0, 0, 0, 0];
+const EMPTY_SETTINGS: &[u8] = &[0, 0, 0, FrameKind::SETTINGS.0, 0, 0, 0, 0, 0];
 
 /// A timer that expires after three silent intervals.
 #[derive(Debug)]
@@ -148,8 +148,10 @@ impl Probe {
                     self.state = State::AwaitingAck;
                 }
                 // The flags may arrive only with the next read.
-                _ if *byte == SETTINGS && input.is_at_type_of_empty_frame() => {
-                    *byte = UNASSIGNED;
+                _ if FrameKind(*byte) == FrameKind::SETTINGS
+                    && input.is_at_type_of_empty_frame() =>
+                {
+                    *byte = FrameKind::UNASSIGNED.0;
                     self.state = State::AwaitingFlags;
                 }
                 _ => {}
@@ -172,7 +174,8 @@ mod tests {
         let data = [&[0, 0, 9, 0, 0, 0, 0, 0, 1], SETTINGS_ACK].concat();
         let received = [&data, EMPTY_SETTINGS, SETTINGS_ACK, SETTINGS_ACK].concat();
         let mut expected = received.clone();
-        (expected[data.len() + 3], expected[data.len() + 12]) = (UNASSIGNED, UNASSIGNED);
+        (expected[data.len() + 3], expected[data.len() + 12]) =
+            (FrameKind::UNASSIGNED.0, FrameKind::UNASSIGNED.0);
         for size in 1..=received.len() {
             let mut probe = Probe::new(INTERVAL, Arc::default());
             assert_eq!(probe.next_frame(false), None);

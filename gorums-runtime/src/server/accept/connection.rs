@@ -2,6 +2,7 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -15,12 +16,14 @@ use tonic::transport::server::Connected;
 
 use super::stream_limit::Announcement;
 use super::{AcceptedConnection, Origin};
+use crate::net::flow::{FlowControl, InboundStreams};
 use crate::net::io::{DIRECT_MARKER, HEADER_BYTES, Http2Io, IoBudget, KeepAlive, PREFACE};
 use crate::observe::telemetry;
 use crate::rpc::{Deadline, DeadlineTimer, Side};
 use crate::server::limits::RejectDelay;
 use crate::server::peer::{Hop, address};
-use crate::util::PollOnWake;
+use crate::server::request::{CallMemory, MemoryQueue};
+use crate::util::{MemoryBudget, PollOnWake};
 use crate::wire::{LANE_PATH, PATH, legacy};
 
 /// First byte of a TLS handshake. The HTTP/2 preface starts with a letter instead.
@@ -54,13 +57,14 @@ pub(crate) struct ServerConnection {
 
 type Cancelled = Pin<Box<WaitForCancellationFutureOwned>>;
 
-/// The signals and timeouts that close a connection.
+/// The signals, timeouts and limits that all connections of a server share.
 #[derive(Clone, Debug)]
 pub(crate) struct ClosePolicy {
     /// Cancelled when all connections have to close.
     pub(crate) close: CancellationToken,
     /// Cancelled when the server shuts down, which closes connections whose handshakes are incomplete.
     pub(crate) stopping: CancellationToken,
+    pub(crate) memory: Arc<MemoryBudget>,
     /// Max duration of the TLS and HTTP/2 handshakes.
     pub(crate) handshake_timeout: Duration,
     /// Max time that a write may stay blocked.
@@ -83,7 +87,9 @@ impl ServerConnection {
     ) -> Self {
         let cancelled = |token: &CancellationToken| Box::pin(token.clone().cancelled_owned());
         let stopping = cancelled(&policy.stopping);
-        let connection = Http2Io::new(accepted.connection, Side::Server, policy.keep_alive);
+        let inbound = InboundStreams::new(&policy.memory);
+        let connection = FlowControl::server(accepted.connection, &policy.memory, inbound.clone());
+        let connection = Http2Io::new(Box::pin(connection), Side::Server, policy.keep_alive);
         Self {
             info: ConnectionInfo {
                 origin: accepted.origin,
@@ -93,6 +99,8 @@ impl ServerConnection {
                     ..Hop::default()
                 },
                 refused: RejectDelay::default(),
+                memory_queue: Arc::new(MemoryQueue::new(inbound.account())),
+                inbound,
             },
             closed: PollOnWake::new(cancelled(&policy.close)),
             handshake: Some((after(policy.handshake_timeout), stopping)),
@@ -234,21 +242,31 @@ pub(crate) struct ConnectionInfo {
     io_budget: IoBudget,
     hop: Hop,
     refused: RejectDelay,
+    inbound: InboundStreams,
+    memory_queue: Arc<MemoryQueue>,
 }
 
 impl ConnectionInfo {
     /// Replaces this extension of `request` with its fields. Some are added only for node streams.
     pub(crate) fn reveal(mut request: http::Request<Body>) -> http::Request<Body> {
         let is_node_stream = matches!(request.uri().path(), PATH | LANE_PATH | legacy::PATH);
+        let Some(info) = request.extensions_mut().remove::<Self>() else {
+            return request;
+        };
+        let window = info.inbound.attach(&mut request);
+        let may_be_large = window.is_some() || request.headers().contains_key("grpc-encoding");
         let extensions = request.extensions_mut();
-        if let Some(info) = extensions.remove::<Self>() {
-            if is_node_stream {
-                extensions.insert(info.hop);
-                extensions.insert(info.refused);
-            }
-            (info.origin)(extensions);
-            extensions.insert(info.io_budget);
+        if is_node_stream {
+            let mut link = info.inbound.link();
+            link.is_long |= !info.hop.is_direct.is_set();
+            extensions.insert(link);
+            extensions.insert(info.hop);
+            extensions.insert(info.refused);
+        } else if may_be_large {
+            extensions.insert(CallMemory::new(&info.memory_queue, window));
         }
+        (info.origin)(extensions);
+        extensions.insert(info.io_budget);
         request
     }
 }

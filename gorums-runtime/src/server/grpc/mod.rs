@@ -5,6 +5,7 @@ mod response_body;
 pub(crate) use response_body::limit_response;
 
 use std::future::{Ready, ready};
+use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ use crate::server::handler::{
     Context, Interceptors, ReplySink, ReplyStream, ResponseSink, RunToCompletion, ServerShared,
 };
 use crate::server::peer::address;
-use crate::server::request::{ReadAhead, RequestStream};
+use crate::server::request::{CallMemory, Gate, ReadAhead, RequestStream};
 use crate::wire::{FAILURES, RpcStatus};
 
 type HandlerFuture<T> = BoxFuture<'static, Result<T, Status>>;
@@ -80,6 +81,7 @@ impl PlainHandler {
     ) -> BoxFuture<'static, http::Response<Body>> {
         let call = PlainCall {
             method,
+            memory: request.extensions().get().cloned(),
             timeout: options.timeout,
             meter: shared.meter.method(method.full_name()),
             shared: Arc::clone(shared),
@@ -98,8 +100,9 @@ impl PlainHandler {
         match self.clone() {
             Self::Unary(handle) | Self::OneWay(handle) => {
                 let is_one_way = matches!(self, Self::OneWay(_));
+                call.gate(&mut request);
                 let service = service_fn(move |request| {
-                    let (context, request) = call.context(request, None);
+                    let (context, request) = call.single_request(request);
                     if is_one_way {
                         context.mark_one_way(call.timeout);
                     }
@@ -109,8 +112,9 @@ impl PlainHandler {
                 async move { grpc.unary(service, request).await }.boxed()
             }
             Self::ServerStreaming(handle) => {
+                call.gate(&mut request);
                 let service = service_fn(move |request| {
-                    let (context, request) = call.context(request, None);
+                    let (context, request) = call.single_request(request);
                     call.replies(context.clone(), |sink| {
                         handle(context, request, call.interceptors(), sink)
                     })
@@ -168,6 +172,8 @@ impl PlainHandler {
 /// The server state that one plain gRPC call needs.
 struct PlainCall {
     method: &'static MethodDescriptor,
+    /// `None` for a small request, and in a tonic server of the user's.
+    memory: Option<CallMemory>,
     /// The handler timeout, if any.
     timeout: Option<Duration>,
     meter: HandlerMeter,
@@ -176,8 +182,36 @@ struct PlainCall {
 
 impl PlainCall {
     /// Splits `request` into a context and a message. `requests` is the request stream of a client-streaming call.
-    fn context<T>(&self, request: Request<T>, requests: Option<RequestStream>) -> (Context, T) {
+    fn context<T>(&self, mut request: Request<T>, requests: Option<RequestStream>) -> (Context, T) {
+        if self.memory.is_some() {
+            // A clone of the context may outlive the handler.
+            request.extensions_mut().remove::<CallMemory>();
+        }
         Context::of(self.method, request, requests, self.timeout, &self.meter)
+    }
+
+    /// Makes a single `request` wait for memory.
+    fn gate(&self, request: &mut http::Request<Body>) {
+        if let Some(memory) = self.memory.clone() {
+            let (body, max) = (request.body_mut(), self.shared.max_message_size.max_bytes());
+            *body = Gate::wrap(memory, max, mem::take(body));
+        }
+    }
+
+    /// Splits a request that has passed its [`gate`](Self::gate).
+    fn single_request(&self, request: Request<Bytes>) -> (Context, Bytes) {
+        self.memory
+            .iter()
+            .for_each(|it| it.settle(request.get_ref().len()));
+        self.context(request, None)
+    }
+
+    /// Keeps the request charged until `handler` ends.
+    fn charged<T: 'static>(&self, handler: HandlerFuture<T>) -> HandlerFuture<T> {
+        match self.memory.clone() {
+            Some(memory) => handler.inspect(|_| drop(memory)).boxed(),
+            None => handler,
+        }
     }
 
     fn interceptors(&self) -> Option<&Interceptors> {
@@ -189,8 +223,17 @@ impl PlainCall {
         mark_bulk(request.extensions_mut());
         let ServerShared { quotas, limits, .. } = &*self.shared;
         let quota = quotas.quota(address(request.extensions()), limits);
-        let ahead = ReadAhead::new(*limits, quota);
-        RequestStream::take(request, ahead, self.shared.max_message_size)
+        let ahead = ReadAhead::new(
+            *limits,
+            quota,
+            self.memory.as_ref().map(CallMemory::account),
+        );
+        RequestStream::take(
+            request,
+            ahead,
+            self.memory.clone(),
+            self.shared.max_message_size,
+        )
     }
 
     /// Waits for the handler's reply and checks its size.
@@ -200,7 +243,9 @@ impl PlainCall {
         handler: HandlerFuture<AnyMessage>,
     ) -> impl Future<Output = Result<Response<AnyMessage>, Status>> + Send + use<> {
         let max = self.shared.max_message_size;
-        let handler = self.shared.count_if_cancelled(&context, handler);
+        let handler = self
+            .shared
+            .count_if_cancelled(&context, self.charged(handler));
         RunToCompletion::new(context, self.timeout, handler, &self.shared).map(move |reply| {
             let reply = reply.map_err(sendable)?;
             max.check("reply", reply.encoded_len())?;
@@ -214,6 +259,7 @@ impl PlainCall {
         context: Context,
         start: impl FnOnce(ResponseSink) -> HandlerFuture<()>,
     ) -> Ready<Result<Response<ReplyStream>, Status>> {
+        let start = |sink| self.charged(start(sink));
         let replies = ReplyStream::start(context, &self.shared, self.timeout, start);
         ready(Ok(Response::new(replies)))
     }

@@ -12,9 +12,9 @@ use tonic::body::Body;
 
 use crate::server::handler::{ServerShared, reply_budget_exceeded};
 use crate::server::limits::{
-    ChunkedBody, MAX_UNCHUNKED_BYTES, PolledFrame, QuotaGuard, Reservation, ResponseSource,
-    trailers,
+    ChunkedBody, MAX_UNCHUNKED_BYTES, PolledFrame, QuotaGuard, ResponseSource, trailers,
 };
+use crate::util::Reservation;
 
 /// Charges `response` to the client's reply budget, and aborts it if the client stalls.
 pub(crate) fn limit_response(
@@ -34,7 +34,7 @@ pub(crate) fn limit_response(
     }
     let quota = shared.quotas.quota(peer, &shared.limits);
     let budget = quota.unread.clone();
-    if !budget.has_capacity(bytes, false) {
+    if !budget.has_capacity(bytes, None) {
         return reply_budget_exceeded().into_http();
     }
     let source = GrpcResponse {
@@ -117,7 +117,7 @@ impl ResponseSource for GrpcResponse {
             .and_then(Frame::data_ref)
             .map_or(0, Bytes::len);
         let unsent = len.saturating_sub(Self::MAX_CHUNK_BYTES);
-        if unsent > 0 && !self.quota.unread.has_capacity(unsent, false) {
+        if unsent > 0 && !self.quota.unread.has_capacity(unsent, None) {
             self.abort(reply_budget_exceeded());
             return Poll::Ready(self.prefetched.pop());
         }

@@ -106,6 +106,8 @@ struct ContextState {
     /// Present for client-streaming calls.
     requests: Option<RequestStream>,
     timer: HandlerTimer,
+    /// Whether the handler has made a call of its own.
+    has_called: AtomicBool,
     /// Present for one-way calls.
     one_way: OnceLock<OneWay>,
 }
@@ -217,6 +219,7 @@ impl Context {
         inner.one_way.take();
         inner.handler_timeout.take();
         inner.abandoned = CancelFlag::default();
+        inner.has_called = AtomicBool::new(false);
         inner.slot = Some(DispatchSlot::default());
         Some(self)
     }
@@ -480,6 +483,17 @@ impl Context {
     pub(crate) fn is_abandoned(&self) -> bool {
         self.state.abandoned.is_set()
     }
+
+    /// Returns the memory that the call's own metadata uses on a node stream.
+    #[inline]
+    pub(crate) fn metadata_bytes(&self) -> usize {
+        self.state.entries.memory()
+    }
+
+    /// Returns whether the handler has made a call of its own.
+    pub(crate) fn has_called(&self) -> bool {
+        self.state.has_called.load(Ordering::Relaxed)
+    }
 }
 
 impl ContextState {
@@ -496,6 +510,7 @@ impl ContextState {
             slot: None,
             requests: None,
             timer: HandlerTimer::default(),
+            has_called: AtomicBool::new(false),
             one_way: OnceLock::new(),
         }
     }
@@ -517,6 +532,10 @@ impl ContextState {
 }
 
 impl ParentCall for ContextState {
+    fn record_call(&self) {
+        self.has_called.store(true, Ordering::Relaxed);
+    }
+
     fn deadline(&self) -> Deadline {
         self.one_way.get().map_or(self.deadline, |it| it.limit)
     }

@@ -17,10 +17,10 @@ use super::shared::ServerShared;
 use super::time_limit::HandlerTimeout;
 use crate::rpc::status::{sendable, shortened};
 use crate::rpc::{AnyMessage, Deadline, MessageSize, MethodDescriptor};
-use crate::server::limits::{QuotaGuard, Reservation};
-use crate::util::{Mutex, catch_panic, debug_fields, delayable};
+use crate::server::limits::QuotaGuard;
+use crate::util::{ByteBudget, Mutex, Reservation, catch_panic, debug_fields, delayable};
 use crate::wire::{
-    ByteBudget, CallNumber, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyTo, RpcStatus,
+    CallNumber, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyTo, RpcStatus,
 };
 
 /// The sender for the replies of a method that `returns (stream ...)`.

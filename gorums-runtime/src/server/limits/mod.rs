@@ -6,7 +6,7 @@ mod reject_delay;
 mod stall;
 
 pub(crate) use orphans::{OrphanPermit, Orphans};
-pub(crate) use per_address::{AddressQuotas, QuotaGuard, Reservation};
+pub(crate) use per_address::{AddressQuotas, QuotaGuard};
 pub(crate) use reject_delay::RejectDelay;
 pub(crate) use stall::{ChunkedBody, MAX_UNCHUNKED_BYTES, PolledFrame, ResponseSource, trailers};
 
@@ -19,9 +19,8 @@ use crate::wire::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES};
 ///
 /// # Memory
 ///
-/// A stream holds the requests in its [backlog](Self::backlog), plus those being handled. The backlogs of all streams
-/// from one peer (an IP address) hold at most [`peer_backlog_bytes`](Self::peer_backlog_bytes), plus one request per
-/// stream. Clients without an IP address, such as those on Unix sockets, are subject only to the per-stream limits.
+/// The [memory budget](crate::server::Router::memory_budget) bounds all clients together, and these limits apply in
+/// addition. Clients without an IP address, such as those on Unix sockets, are not subject to the limits per peer.
 ///
 /// The server buffers replies until the client reads them:
 ///
@@ -87,16 +86,18 @@ impl StreamLimits {
     /// Limits the concurrent handlers of one stream, including those that called [`release`](crate::Context::release).
     /// At the limit, the next request waits until a handler finishes. The minimum is 1.
     ///
-    /// While the backlog contains a nested call (one made by a handler at the client), the limit is 16 times higher.
-    /// Otherwise the handlers of two peers could deadlock waiting for each other. This applies only to clients that
-    /// serve calls, such as members of a system.
+    /// While a nested call (one made by a handler at the client) is waiting, the limit is 16 times higher. If the stream
+    /// stalls at that limit too, it rises by the number of handlers that have made calls themselves. Otherwise the handlers
+    /// of two peers could deadlock waiting for each other. This applies only to clients that serve calls, such as members
+    /// of a system.
     pub fn handlers(mut self, handlers: usize) -> Self {
         self.handlers = handlers.max(1);
         self
     }
 
-    /// Limits the number and total size of the requests queued on one stream. At the limit, the server stops reading
-    /// the stream, so it does not see cancellations either. The minimum for each is 1.
+    /// Limits the number and total size of the requests queued on one stream. At the limit, the client may send
+    /// one more [window](crate::Server::window_size), and then waits. Its cancellations and replies wait too if it is
+    /// written in Go, uses the legacy protocol, or is a release up to 856d98c. The minimum for each is 1.
     ///
     /// `bytes` also limits the small requests that a client-streaming plain gRPC handler may leave unread. Beyond that,
     /// its request stream yields `ResourceExhausted`.
@@ -106,8 +107,8 @@ impl StreamLimits {
         self
     }
 
-    /// Limits the total size of the requests queued on all streams of a peer (an IP address). At the limit, the server
-    /// stops reading each of the peer's streams that has a queued request. The minimum is 1.
+    /// Limits the total size of the requests queued on all streams of a peer (an IP address). At the limit, each
+    /// of the peer's streams that has a queued request counts as having a full [backlog](Self::backlog). The minimum is 1.
     pub fn peer_backlog_bytes(mut self, bytes: usize) -> Self {
         self.peer_backlog_bytes = bytes.max(1);
         self

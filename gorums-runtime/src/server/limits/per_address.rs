@@ -7,15 +7,18 @@ use std::sync::Arc;
 use tonic::Status;
 
 use super::StreamLimits;
-use crate::util::Mutex;
-use crate::wire::ByteBudget;
+use crate::util::{ByteBudget, MemoryBudget, Mutex, Purpose};
 
 /// Max running handlers of cancelled plain gRPC calls per address. HTTP/2's stream limit no longer covers them.
 const MAX_CANCELLED_HANDLERS: usize = 16_384;
 
 /// The resource usage of all active IP addresses. Clones share the table.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct AddressQuotas(Arc<Mutex<HashMap<IpAddr, AddressEntry>>>);
+pub(crate) struct AddressQuotas {
+    entries: Arc<Mutex<HashMap<IpAddr, AddressEntry>>>,
+    /// The budget that the addresses share.
+    pub(crate) memory: Arc<MemoryBudget>,
+}
 
 #[derive(Debug)]
 struct AddressEntry {
@@ -48,13 +51,6 @@ enum Usage {
     CancelledHandler,
 }
 
-/// Bytes charged to a budget until this value is dropped.
-#[derive(Debug)]
-pub(crate) struct Reservation {
-    account: Arc<ByteBudget>,
-    bytes: usize,
-}
-
 /// Distinguishes the clients that share an IP address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Client {
@@ -74,7 +70,7 @@ impl AddressQuotas {
     ) -> Result<QuotaGuard, Status> {
         let mut quota = self.quota(address, limits);
         if let Some(address) = address
-            && let Some(peer) = self.0.lock().get_mut(&address.ip())
+            && let Some(peer) = self.entries.lock().get_mut(&address.ip())
         {
             let client = name.map_or(Client::At(address.port()), Client::Named);
             peer.check(client, address.ip(), limits)?;
@@ -90,17 +86,17 @@ impl AddressQuotas {
             streams: Vec::new(),
             cancelled_handlers: 0,
             guards: 0,
-            unread: Arc::new(ByteBudget::new(
-                limits.peer_reply_bytes,
-                limits.streams_per_address,
-            )),
+            unread: Arc::new(
+                ByteBudget::new(limits.peer_reply_bytes, limits.streams_per_address)
+                    .within(&self.memory, Purpose::Replies),
+            ),
             backlog: Arc::new(ByteBudget::new(limits.peer_backlog_bytes, 1)),
         };
         let peer = address.map(|address| address.ip());
         let (mut quotas, mut own);
         let entry = match peer {
             Some(peer) => {
-                quotas = self.0.lock();
+                quotas = self.entries.lock();
                 quotas.entry(peer).or_insert_with(new)
             }
             None => {
@@ -125,7 +121,7 @@ impl AddressQuotas {
         limits: &StreamLimits,
     ) -> QuotaGuard {
         let mut quota = self.quota(Some(address), limits);
-        if let Some(entry) = self.0.lock().get_mut(&address.ip()) {
+        if let Some(entry) = self.entries.lock().get_mut(&address.ip()) {
             entry.cancelled_handlers += 1;
             quota.usage = Usage::CancelledHandler;
         }
@@ -137,7 +133,7 @@ impl AddressQuotas {
         &self,
         address: Option<SocketAddr>,
     ) -> Result<(), Status> {
-        let entries = self.0.lock();
+        let entries = self.entries.lock();
         let entry = address.and_then(|address| entries.get(&address.ip()));
         if entry.is_none_or(|entry| entry.cancelled_handlers < MAX_CANCELLED_HANDLERS) {
             return Ok(());
@@ -151,7 +147,11 @@ impl AddressQuotas {
     /// Returns the total size of all unread replies.
     #[cfg(feature = "metrics")]
     pub(crate) fn unread(&self) -> usize {
-        self.0.lock().values().map(|peer| peer.unread.bytes()).sum()
+        self.entries
+            .lock()
+            .values()
+            .map(|peer| peer.unread.bytes())
+            .sum()
     }
 }
 
@@ -174,53 +174,12 @@ impl AddressEntry {
     }
 }
 
-impl Reservation {
-    pub(crate) fn new(account: &Arc<ByteBudget>, bytes: usize) -> Self {
-        account.add(bytes);
-        Self {
-            account: Arc::clone(account),
-            bytes,
-        }
-    }
-
-    pub(crate) fn bytes(&self) -> usize {
-        self.bytes
-    }
-
-    /// Resizes the reservation, even if that exceeds the budget.
-    pub(crate) fn set(&mut self, bytes: usize) {
-        let before = std::mem::replace(&mut self.bytes, bytes);
-        match bytes.checked_sub(before) {
-            Some(more) => self.account.add(more),
-            None => self.account.subtract(before - bytes),
-        }
-    }
-
-    /// Returns whether the budget is exhausted.
-    pub(crate) fn is_full(&self) -> bool {
-        self.account.is_full()
-    }
-}
-
-/// An empty reservation in an unlimited budget.
-impl Default for Reservation {
-    fn default() -> Self {
-        Self::new(&Arc::new(ByteBudget::new(usize::MAX, 1)), 0)
-    }
-}
-
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        self.account.subtract(self.bytes);
-    }
-}
-
 impl Drop for QuotaGuard {
     fn drop(&mut self) {
         let Some(peer) = self.peer else {
             return;
         };
-        let mut quotas = self.quotas.0.lock();
+        let mut quotas = self.quotas.entries.lock();
         if let Some(entry) = quotas.get_mut(&peer) {
             match self.usage {
                 Usage::Call => {}
@@ -270,7 +229,7 @@ mod tests {
             admit().expect("one has ended");
             drop(second);
         }
-        assert!(quotas.0.lock().is_empty());
+        assert!(quotas.entries.lock().is_empty());
     }
 
     #[test]

@@ -11,9 +11,7 @@ use http_body::{Body, Frame};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
-use super::per_address::Reservation;
-use crate::util::Mutex;
-use crate::wire::ByteBudget;
+use crate::util::{ByteBudget, Mutex, Reservation};
 
 /// Data up to this size is passed to HTTP/2 whole, and is not charged to the reply budget.
 pub(crate) const MAX_UNCHUNKED_BYTES: usize = 16 * 1024;

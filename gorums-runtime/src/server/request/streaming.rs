@@ -18,10 +18,11 @@ use tonic::codec::CompressionEncoding;
 use tonic::{Status, Streaming};
 
 use super::decode::RequestDecoder;
+use super::gate::{CallMemory, Gate};
 use crate::rpc::status::is_transport_error;
 use crate::rpc::{Deadline, DeadlineTimer, GRPC_TIMEOUT, MessageSize, Method};
-use crate::server::limits::{QuotaGuard, Reservation, StreamLimits};
-use crate::util::{Mutex, debug_fields};
+use crate::server::limits::{QuotaGuard, StreamLimits};
+use crate::util::{ByteBudget, Mutex, Reservation, debug_fields};
 
 /// The request body of a client-streaming call. Clones share the body.
 ///
@@ -38,6 +39,7 @@ enum RequestBody {
     Open {
         body: Body,
         ahead: Box<ReadAhead>,
+        gate: Option<Box<Gate>>,
         /// Whether the body is HTTP/2, where an end without END_STREAM means a reset.
         can_be_reset: bool,
         /// The handler's waker, while it waits for a request.
@@ -57,6 +59,7 @@ impl RequestStream {
     pub(crate) fn take(
         request: &mut http::Request<Body>,
         ahead: ReadAhead,
+        memory: Option<CallMemory>,
         max_message_size: MessageSize,
     ) -> Self {
         let encoding = request.headers().get("grpc-encoding");
@@ -68,6 +71,7 @@ impl RequestStream {
             max_message_size,
             body: Arc::new(Mutex::new(RequestBody::Open {
                 ahead: Box::new(ahead),
+                gate: memory.map(|it| Box::new(Gate::new(it, max_message_size.max_bytes()))),
                 body: mem::take(request.body_mut()),
                 can_be_reset: request.version() == Version::HTTP_2,
                 reader: None,
@@ -155,6 +159,7 @@ impl RequestBody {
         let Self::Open {
             body,
             ahead,
+            gate,
             can_be_reset,
             reader,
             timer,
@@ -162,9 +167,13 @@ impl RequestBody {
         else {
             return Poll::Ready(self.end(HeaderMap::new()));
         };
-        let polled = match ahead.take() {
+        let mut next = |cx: &mut Context<'_>| match ahead.take() {
             Some(next) => Poll::Ready(next),
             None => Pin::new(&mut *body).poll_frame(cx),
+        };
+        let polled = match gate {
+            Some(gate) => gate.poll_frame(cx, next),
+            None => next(cx),
         };
         let (next, trailers) = match polled {
             Poll::Pending => {
@@ -254,6 +263,8 @@ pub(crate) struct ReadAhead {
     limits: StreamLimits,
     /// Charges the buffer to the address's backlog budget.
     reservation: Reservation,
+    /// Charges the buffer to the account of its connection, if that can be throttled.
+    memory: Reservation,
     _quota: QuotaGuard,
 }
 
@@ -261,7 +272,11 @@ pub(crate) struct ReadAhead {
 pub(crate) struct Overflow;
 
 impl ReadAhead {
-    pub(crate) fn new(limits: StreamLimits, quota: QuotaGuard) -> Self {
+    pub(crate) fn new(
+        limits: StreamLimits,
+        quota: QuotaGuard,
+        account: Option<&Arc<ByteBudget>>,
+    ) -> Self {
         Self {
             bytes: BytesMut::new(),
             large: 0,
@@ -270,6 +285,9 @@ impl ReadAhead {
             end: None,
             limits,
             reservation: Reservation::new(&quota.backlog, 0),
+            memory: account
+                .map(|it| Reservation::new(it, 0))
+                .unwrap_or_default(),
             _quota: quota,
         }
     }
@@ -279,7 +297,9 @@ impl ReadAhead {
         for read in 0..MAX_FRAMES_PER_POLL {
             // Read small frames even if that overflows this stream. Left in h2, they would close the whole connection.
             let has_only_small = !self.bytes.is_empty() && self.large == 0;
-            let may_read = has_only_small || !self.reservation.is_full();
+            // A throttled connection brings no further frames.
+            let may_read =
+                (has_only_small || !self.reservation.is_full()) && !self.memory.is_full();
             if self.end.is_some() || !may_read || !self.may_read_large(cx) {
                 return Ok(read > 0);
             }
@@ -309,6 +329,7 @@ impl ReadAhead {
         self.reservation.set(self.bytes.len());
         if self.bytes.is_empty() {
             self.bytes = BytesMut::new();
+            self.memory.set(0);
             self.large = 0;
             self.max_large = READ_AHEAD_STEP_BYTES;
         }
@@ -345,6 +366,8 @@ impl ReadAhead {
             self.large += data.len();
         }
         self.reservation.set(self.bytes.len());
+        self.memory
+            .set(self.memory.bytes().max(self.bytes.capacity()));
         Ok(())
     }
 }

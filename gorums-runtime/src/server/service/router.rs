@@ -19,7 +19,7 @@ use crate::server::handler::{Interceptors, ServerInterceptor};
 use crate::server::limits::StreamLimits;
 use crate::server::peer::{Clients, Members};
 use crate::server::stream::NodeStreams;
-use crate::util::debug_fields;
+use crate::util::{MemoryBudget, debug_fields};
 use crate::wire::legacy;
 
 /// The services of a server: any number of replicas and other gRPC services.
@@ -99,6 +99,23 @@ impl Router {
         self
     }
 
+    /// Limits the memory that the server uses for the requests and replies of all its clients together. The default is 1 GiB,
+    /// and the minimum 1 MiB.
+    ///
+    /// The budget covers flow control windows, unread and queued requests, the requests of running handlers, and unread
+    /// replies. Messages count with their encoded size. One stream or connection may fill about 30 % of the budget, and less as
+    /// others fill it too. Its client then waits, except that each may hold one more message, so that it always makes progress.
+    /// A reply cannot wait, so one from a concurrent handler fails with `ResourceExhausted` if its client's unread replies
+    /// take twice the free memory.
+    ///
+    /// If handlers wait for later requests of their own client, the budget must have room for all of those requests.
+    ///
+    /// In a tonic server of your own, the budget covers neither windows nor plain gRPC requests.
+    pub fn memory_budget(mut self, bytes: usize) -> Self {
+        self.streams.shared.quotas.memory = Arc::new(MemoryBudget::new(bytes));
+        self
+    }
+
     /// Adds any gRPC service, such as a server that tonic generated.
     ///
     /// # Panics
@@ -140,7 +157,8 @@ impl Router {
     pub(crate) fn for_one_server(mut self) -> Self {
         self.streams.stop = self.streams.stop.child_token();
         self.streams.shared.handlers = TaskTracker::new();
-        self
+        let bytes = self.memory().limit();
+        self.memory_budget(bytes)
     }
 
     /// Sets the members of the system that the server belongs to.
@@ -221,6 +239,10 @@ impl Router {
 
     pub(crate) fn stall_timeout(&self) -> Duration {
         self.streams.shared.limits.stall_timeout
+    }
+
+    pub(crate) fn memory(&self) -> &Arc<MemoryBudget> {
+        &self.streams.shared.quotas.memory
     }
 
     /// Returns the tracker of running handlers.

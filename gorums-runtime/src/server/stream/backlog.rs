@@ -6,12 +6,9 @@ use bytes::Bytes;
 
 use crate::observe::metrics::WaitTimer;
 use crate::rpc::Deadline;
-use crate::server::limits::{Reservation, StreamLimits};
+use crate::server::limits::StreamLimits;
+use crate::util::Reservation;
 use crate::wire::{Payload, RawMetadata};
-
-/// Factor by which the handler limit rises while a nested call is queued. The running handlers may depend on that call,
-/// and would deadlock.
-const NESTED_LIMIT_FACTOR: usize = 16;
 
 /// Capacity that an empty backlog retains.
 const MAX_RETAINED_REQUESTS: usize = 1024;
@@ -43,6 +40,8 @@ pub(super) struct Backlog {
     queued: VecDeque<QueuedRequest>,
     /// Charges the requests to the address's backlog budget.
     reservation: Reservation,
+    /// The size at which the backlog was found full, unless it has had room since.
+    full_at: Option<usize>,
     /// The number of queued nested calls.
     nested: usize,
     /// The number of requests popped since the last purge.
@@ -87,25 +86,40 @@ impl Backlog {
         self.queued.len()
     }
 
-    /// Returns the current limit on concurrent handlers.
+    /// Returns the memory that the requests use.
     #[inline]
-    pub(super) fn max_handlers(&self) -> usize {
-        match self.nested {
-            0 => self.limits.handlers,
-            _ => self.limits.handlers.saturating_mul(NESTED_LIMIT_FACTOR),
-        }
+    pub(super) fn bytes(&self) -> usize {
+        self.reservation.bytes()
+    }
+
+    /// Returns whether a call of a handler at the client is queued.
+    #[inline]
+    pub(super) fn has_nested(&self) -> bool {
+        self.nested > 0
     }
 
     /// Returns whether another request fits, after purging cancelled requests if necessary.
     pub(super) fn ensure_capacity(&mut self) -> bool {
-        if self.has_room() {
-            return true;
-        }
-        // A purge visits all requests, so it must be likely to drop many.
-        if 2 * self.cancelled.len() >= self.queued.len() {
-            self.purge();
+        if !self.has_room() {
+            self.reclaim();
         }
         self.has_room()
+    }
+
+    /// Returns how far the backlog has grown beyond its limits. Requests that have credit are accepted regardless.
+    pub(super) fn overflow(&mut self) -> usize {
+        let is_full = !self.ensure_capacity();
+        let bytes = self.bytes();
+        let full_at = self.full_at.map_or(bytes, |at| at.min(bytes));
+        self.full_at = is_full.then_some(full_at);
+        self.full_at.map_or(0, |at| bytes - at)
+    }
+
+    /// Purges the cancelled requests if they are likely to be many, because a purge visits all requests.
+    pub(super) fn reclaim(&mut self) {
+        if !self.cancelled.is_empty() && 2 * self.cancelled.len() >= self.queued.len() {
+            self.purge();
+        }
     }
 
     fn has_room(&self) -> bool {
@@ -117,6 +131,9 @@ impl Backlog {
     }
 
     pub(super) fn push(&mut self, queued: QueuedRequest) {
+        if self.full_at.is_none() && !self.has_room() {
+            self.full_at = Some(self.bytes());
+        }
         self.count(&queued);
         self.queued.push_back(queued);
     }
@@ -131,7 +148,7 @@ impl Backlog {
             let cancelled = self.is_cancelled(&queued, position);
             if self.queued.is_empty() {
                 self.cancelled.clear();
-                self.taken = 0;
+                (self.taken, self.full_at) = (0, None);
                 self.queued.shrink_to(MAX_RETAINED_REQUESTS);
                 self.cancelled.shrink_to(MAX_RETAINED_REQUESTS);
             }
@@ -199,7 +216,7 @@ mod tests {
     use std::time::{Duration, Instant};
 
     use super::*;
-    use crate::wire::ByteBudget;
+    use crate::util::ByteBudget;
 
     fn request(number: u64) -> QueuedRequest {
         let request = Request {
@@ -274,7 +291,7 @@ mod tests {
         assert_eq!(numbers(&mut first), [0, 2]);
         assert!(second.ensure_capacity());
         drop(second);
-        assert!(peer.has_capacity(usize::MAX, false), "nothing waits");
+        assert_eq!(peer.bytes(), 0);
     }
 
     #[test]

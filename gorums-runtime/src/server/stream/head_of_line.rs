@@ -12,6 +12,9 @@ use crate::server::handler::Context;
 /// Time between checks while requests are queued. The client is notified from the second check on.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
+/// The check from which the stream counts as stalled.
+const CHECKS_BEFORE_STALL: u32 = 3;
+
 /// The check at which a blocking handler is logged, one second after the first.
 const CHECKS_BEFORE_LOG: u32 = 11;
 
@@ -27,6 +30,15 @@ pub(super) struct BlockingDetector {
     notified: usize,
 }
 
+/// The result of a check.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Blocking {
+    /// Whether to notify the client.
+    pub(super) is_news: bool,
+    /// Whether no handler has started for several checks.
+    pub(super) is_stalled: bool,
+}
+
 impl BlockingDetector {
     /// Resets the counters when a new handler starts.
     #[inline]
@@ -40,22 +52,22 @@ impl BlockingDetector {
         self.checks >= CHECKS_BEFORE_LOG
     }
 
-    /// Runs a check if one is due, and schedules the next. Returns whether to notify the client that `holder` blocks
-    /// `waiting` requests. Call this before the stream's task goes idle.
+    /// Runs a check if one is due, and schedules the next. `holder` blocks `waiting` requests.
+    /// Call this before the stream's task goes idle.
     #[inline]
     pub(super) fn check(
         &mut self,
         holder: Option<&Context>,
         waiting: usize,
         cx: &mut task::Context<'_>,
-    ) -> bool {
+    ) -> Blocking {
         match (&self.next, holder) {
-            (None, None) => false,
+            (None, None) => Blocking::default(),
             // The timer was polled by this task before, and will wake it.
-            (Some(next), _) if !next.is_elapsed() => false,
+            (Some(next), _) if !next.is_elapsed() => Blocking::default(),
             (Some(_), None) => {
                 *self = Self::default();
-                false
+                Blocking::default()
             }
             (_, Some(holder)) => {
                 let next = self.next.insert(Box::pin(sleep(CHECK_INTERVAL)));
@@ -66,11 +78,15 @@ impl BlockingDetector {
                     report(holder, waiting, cx);
                 }
                 // Notify again only if the backlog has grown.
-                let notify = self.checks > 1 && waiting > self.notified;
-                if notify {
+                let is_news = self.checks > 1 && waiting > self.notified;
+                if is_news {
                     self.notified = waiting;
                 }
-                notify
+                let is_stalled = self.checks >= CHECKS_BEFORE_STALL;
+                Blocking {
+                    is_news,
+                    is_stalled,
+                }
             }
         }
     }

@@ -2,16 +2,21 @@
 
 mod ageing;
 mod backlog;
+mod credit;
 mod dispatch;
+mod handler_limit;
 mod head_of_line;
+mod intake;
 mod keepalive;
 mod ordering;
 mod overload;
 mod proxied;
+mod released;
 mod response_body;
 mod scheduler;
 mod service;
 mod session;
+mod state;
 
 pub(crate) use dispatch::{MakeHandler, one_way_factory, streaming_factory, two_way_factory};
 pub(crate) use service::NodeStreams;

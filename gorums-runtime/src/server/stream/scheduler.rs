@@ -1,32 +1,43 @@
-//! Starts the handlers of one stream in order, and polls the released ones.
+//! Starts the handlers of one stream in order.
 
-use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::task::{self, Poll, Waker};
+use std::task::{self, Poll};
 
 use futures::future::BoxFuture;
 use tonic::Status;
 
 use super::backlog::Backlog;
 use super::dispatch::{Call, HandlerSlot};
+use super::handler_limit::HandlerLimit;
 use super::head_of_line::BlockingDetector;
+use super::intake::Intake;
 use super::ordering::OrderingGuard;
 use super::overload::BacklogOverload;
+use super::released::ReleasedHandlers;
+use super::state::{Event, SessionState};
 use crate::client::nested::BlockingCall;
 use crate::observe::metrics::HandlerBurst;
 use crate::rpc::MethodDescriptor;
 use crate::server::handler::{Context, ReplyEncoder, SlowPollDetector, reply, timed_poll};
-use crate::server::limits::{Orphans, Reservation, StreamLimits};
-use crate::util::{Mutex, Panicked, catch_panic, delayable};
+use crate::server::limits::{Orphans, StreamLimits};
+use crate::util::{Panicked, Reservation, catch_panic, delayable};
 use crate::wire::{GrpcFrame, Queue};
+
+/// The memory that a released handler is charged for its task and context.
+const HANDLER_BYTES: usize = 2048;
+
+/// The size up to which the handler limit bounds the requests of released handlers well enough.
+const MAX_UNCHARGED_BYTES: usize = 256;
 
 /// The queued requests and running handlers of one stream.
 #[derive(Default)]
 pub(super) struct Scheduler {
+    pub(super) state: SessionState,
+    pub(super) intake: Intake,
     pub(super) backlog: Backlog,
+    limit: HandlerLimit,
     pub(super) overload: BacklogOverload,
     /// The call in the dispatch slot. The next request waits until its handler returns or is released.
     current: Option<RunningHandler>,
@@ -48,19 +59,6 @@ pub(super) struct Scheduler {
     ordering: Option<OrderingGuard>,
     /// The index of the method that the last request called.
     pub(super) last_method: usize,
-    /// Whether the client has sent its last request. It may still reply to reverse calls.
-    pub(super) is_last: bool,
-    /// Whether the client has sent a barrier after its last one-way message, as it does at its shutdown.
-    pub(super) is_flushed: bool,
-    /// Whether the client has half-closed the stream.
-    pub(super) closed: bool,
-    /// Whether new requests are rejected. The stream is still read, for cancellations and replies to reverse calls.
-    pub(super) is_rejecting: bool,
-    /// Whether the reply queue was full at the last check. Requests wait in the backlog meanwhile.
-    is_queue_full: bool,
-    /// Whether a request was rejected while the reply queue was full. Reading pauses then, because rejections bypass the
-    /// backlog and would grow the queue without bound.
-    is_read_paused: bool,
     pub(super) burst: HandlerBurst,
     /// The backlog length last reported to the metrics.
     pub(super) reported_backlog: usize,
@@ -70,6 +68,7 @@ pub(super) struct Scheduler {
 struct RunningHandler {
     encoder: ReplyEncoder,
     context: Context,
+    request_bytes: usize,
 }
 
 impl RunningHandler {
@@ -100,8 +99,10 @@ impl RunningHandler {
 
 impl Scheduler {
     /// Creates an idle scheduler whose backlog is charged to `reservation`.
-    pub(super) fn new(limits: StreamLimits, reservation: Reservation) -> Self {
+    pub(super) fn new(limits: StreamLimits, reservation: Reservation, intake: Intake) -> Self {
         Self {
+            intake,
+            limit: HandlerLimit::new(limits.handlers),
             backlog: Backlog::new(limits, reservation),
             ..Self::default()
         }
@@ -116,6 +117,7 @@ impl Scheduler {
     #[inline]
     pub(super) fn refresh(&mut self, cx: &mut task::Context<'_>) {
         self.running = self.released.len();
+        self.limit.relax(self.running + 1);
         if let Some(pending_ordering) = &mut self.pending_ordering
             && let Poll::Ready(ordering) = pending_ordering.as_mut().poll(cx)
         {
@@ -131,7 +133,11 @@ impl Scheduler {
         make_handler: impl FnOnce() -> Pin<Box<dyn HandlerSlot>>,
         call: Call<'_>,
     ) -> Result<(), Panicked> {
-        let (encoder, context) = (call.encoder, call.context.clone());
+        let running = RunningHandler {
+            encoder: call.encoder,
+            context: call.context.clone(),
+            request_bytes: call.request.bytes().len() + call.context.metadata_bytes(),
+        };
         let last = self.slot.take().filter(|(of, _)| *of == index);
         catch_panic(|| {
             let (_, slot) = self
@@ -140,7 +146,7 @@ impl Scheduler {
             slot.as_mut().start(call);
         })
         .inspect_err(|_| self.slot = None)?;
-        self.current = Some(RunningHandler { encoder, context });
+        self.current = Some(running);
         self.blocking.reset();
         Ok(())
     }
@@ -152,6 +158,7 @@ impl Scheduler {
         queue: &Arc<Queue>,
         cx: &mut task::Context<'_>,
     ) -> Poll<Result<(), Status>> {
+        let max_handlers = self.max_handlers();
         if let Some(running) = &self.current
             && let Some((_, slot)) = &mut self.slot
         {
@@ -169,7 +176,7 @@ impl Scheduler {
                 self.spare_context = context.and_then(Context::recycle);
                 return Poll::Ready(sent);
             }
-            let may_release = self.running + 1 < self.backlog.max_handlers();
+            let may_release = self.running + 1 < max_handlers;
             if may_release && running.context.poll_released(cx).is_ready() {
                 self.release(queue);
                 return Poll::Ready(Ok(()));
@@ -184,10 +191,10 @@ impl Scheduler {
     /// not enqueue even an error reply.
     pub(super) fn poll_released(&self, cx: &task::Context<'_>) -> Poll<Result<(), Status>> {
         let current = usize::from(self.current.is_some());
-        let max = self.backlog.max_handlers().saturating_sub(current);
+        let max = self.max_handlers().saturating_sub(current);
         let awaited = match self.running {
             running if running >= max => max,
-            1.. if self.closed || self.is_rejecting => 1,
+            1.. if self.state.is_ending() => 1,
             _ => 0,
         };
         self.released.poll_fewer(awaited, cx)
@@ -203,45 +210,77 @@ impl Scheduler {
         let waiting = self.backlog.len();
         let current = self.current.as_ref().filter(|_| waiting > 0);
         let holder = current.map(|running| &running.context);
-        let should_notify = self.blocking.check(holder, waiting, cx);
-        let running = current.filter(|_| should_notify)?;
+        let blocking = self.blocking.check(holder, waiting, cx);
+        if blocking.is_stalled && self.has_nested() && self.running + 1 >= self.max_handlers() {
+            let is_caller = holder.is_some_and(Context::has_called);
+            let callers = self.released.count(Context::has_called) + usize::from(is_caller);
+            if callers > 0 && current?.context.poll_released(cx).is_ready() {
+                self.limit.record_stall(callers);
+                cx.waker().wake_by_ref();
+            }
+        }
+        let running = current.filter(|_| blocking.is_news)?;
         let is_released = running.context.poll_released(cx).is_ready();
-        let limit = is_released.then(|| self.backlog.max_handlers());
+        let limit = is_released.then(|| self.max_handlers());
         Some((running.encoder.number, running.context.method(), limit))
     }
 
     /// Checks the capacity of the reply queue. If it is full, the task is woken when that changes.
     #[inline]
     pub(super) fn check_capacity(&mut self, queue: &Queue, cx: &mut task::Context<'_>) {
-        self.is_queue_full = queue.poll_capacity(cx).is_pending();
-        self.is_read_paused &= self.is_queue_full;
+        self.state.apply(match queue.poll_capacity(cx) {
+            Poll::Ready(()) => Event::ReplyQueueOpen,
+            Poll::Pending => Event::ReplyQueueFull,
+        });
     }
 
-    /// Records that a request was rejected without passing through the backlog.
-    pub(super) fn record_rejection(&mut self) {
-        self.is_read_paused = self.is_queue_full;
-    }
-
-    /// Returns whether to read another message. A full reply queue does not prevent this, because the message may be a
-    /// cancellation that frees it.
+    /// Returns whether a call of a handler at the client is waiting, here or for credit.
     #[inline]
-    pub(super) fn can_read(&mut self) -> bool {
-        !self.closed && !self.is_read_paused && self.backlog.ensure_capacity()
+    fn has_nested(&self) -> bool {
+        self.backlog.has_nested() || self.intake.has_nested()
+    }
+
+    #[inline]
+    fn max_handlers(&self) -> usize {
+        self.limit.max(self.has_nested())
+    }
+
+    /// Charges the requests that the session holds, with `partial_bytes` of one that is still arriving.
+    #[inline]
+    pub(super) fn charge(&mut self, partial_bytes: usize) {
+        let current = self.current.as_ref().map_or(0, |it| it.request_bytes);
+        self.intake
+            .charge(self.backlog.bytes() + current + partial_bytes);
+    }
+
+    /// Returns whether to read on. `partial_bytes` have arrived of the next message, which must be completed to be of use.
+    ///
+    /// A full reply queue does not prevent reading, because the next message may be a cancellation that frees it.
+    #[inline]
+    pub(super) fn can_read(&mut self, partial_bytes: usize, cx: &mut task::Context<'_>) -> bool {
+        if self.state.is_half_closed() {
+            return false;
+        }
+        if self.intake.is_within_credit() || partial_bytes > 0 {
+            return true;
+        }
+        self.charge(0);
+        self.state.may_take_requests() && self.intake.has_room(&mut self.backlog, cx)
     }
 
     /// Returns whether another handler may start.
     #[inline]
     pub(super) fn can_start(&self) -> bool {
         self.current.is_none()
-            && !self.is_queue_full
+            && self.state.may_start()
             && self.pending_ordering.is_none()
-            && self.running < self.backlog.max_handlers()
+            && self.running < self.max_handlers()
     }
 
     /// Returns whether all requests are handled and no more will be accepted.
     #[inline]
     pub(super) fn is_done(&self) -> bool {
-        (self.closed || self.is_rejecting)
+        self.state.is_ending()
             && self.current.is_none()
             && self.backlog.is_empty()
             && self.running == 0
@@ -249,16 +288,17 @@ impl Scheduler {
 
     /// Returns whether any request is queued or running, apart from running reply streams.
     pub(super) fn is_busy(&self) -> bool {
-        let released = self.released.0.state.lock();
-        let current = self.current.iter().map(|running| &running.context);
-        let mut running = current.chain(released.contexts.values());
-        !self.backlog.is_empty() || running.any(|it| !it.method().streams_replies())
+        let ends = |context: &Context| !context.method().streams_replies();
+        let current = self.current.as_ref();
+        !self.backlog.is_empty()
+            || current.is_some_and(|running| ends(&running.context))
+            || self.released.count(ends) > 0
     }
 
     /// Releases the ordering guard to the client's next stream, if this one has no more requests to start.
     #[inline]
     pub(super) fn release_ordering(&mut self) {
-        let is_last = self.closed || self.is_last || self.is_rejecting;
+        let is_last = self.state.has_all_requests() || self.state.is_rejecting();
         if is_last && self.current.is_none() && self.backlog.is_empty() {
             self.ordering = None;
         }
@@ -269,9 +309,13 @@ impl Scheduler {
         if let (Some(running), Some((_, slot))) = (self.current.take(), self.slot.take()) {
             let (number, queue) = (running.encoder.number, Arc::clone(queue));
             let released = self.released.add(number, running.context.clone());
+            let bytes = running.request_bytes;
+            let charge = (bytes > MAX_UNCHARGED_BYTES || self.running >= self.limit.base())
+                .then(|| Reservation::new(self.intake.account(), bytes + HANDLER_BYTES));
             self.running += 1;
             tokio::spawn(delayable(async move {
                 let answer = run(slot, running.context.method()).await;
+                drop(charge);
                 released.end(running.answer(&answer, &queue));
             }));
         }
@@ -289,7 +333,8 @@ impl Scheduler {
 
     /// Disconnects the contexts of all running handlers, and drops the backlog.
     pub(super) fn disconnect(&mut self, orphans: &Orphans, has_departed: bool) {
-        (self.backlog, self.pending_ordering) = Default::default();
+        (self.backlog, self.pending_ordering, self.intake.credit) = Default::default();
+        self.charge(0);
         self.released.disconnect(orphans, has_departed);
         if let Some(running) = &self.current {
             running.context.disconnect(orphans, has_departed);
@@ -330,202 +375,4 @@ async fn finish(
     drop(ordering);
     // The stream is closed, so the reply is discarded.
     slot.await;
-}
-
-/// A stream's released handlers, each in its own task. They wake the stream only when it is waiting for them.
-#[derive(Default)]
-struct ReleasedHandlers(Arc<Shared>);
-
-#[derive(Default)]
-struct Shared {
-    /// The number of running handlers, modified only under the lock. A handler that failed to reply counts until the
-    /// stream has seen the failure, so that the stream cannot end with OK.
-    running: AtomicUsize,
-    state: Mutex<State>,
-}
-
-#[derive(Default)]
-struct State {
-    /// The contexts of the handlers that are not cancelled yet.
-    contexts: BTreeMap<HandlerId, Context>,
-    next: u64,
-    /// The error that ends the stream, if a handler could not enqueue its reply.
-    failure: Option<Status>,
-    stream: Option<Waker>,
-    /// The stream is woken when fewer than this many handlers are running.
-    awaited: usize,
-}
-
-/// A call number and a unique sequence number. The client chooses call numbers, so they may repeat.
-type HandlerId = (u64, u64);
-
-/// Guard that counts a released handler as running.
-struct ReleasedHandler {
-    shared: Arc<Shared>,
-    id: HandlerId,
-    /// The result of enqueueing the reply, once the handler has finished.
-    sent: Option<Result<(), Status>>,
-}
-
-impl ReleasedHandlers {
-    #[inline]
-    fn len(&self) -> usize {
-        self.0.running.load(Ordering::Acquire)
-    }
-
-    /// Adds the handler of the call with this number.
-    fn add(&self, number: u64, context: Context) -> ReleasedHandler {
-        let mut state = self.0.state.lock();
-        let id = (number, state.next);
-        state.next += 1;
-        state.contexts.insert(id, context);
-        self.0.running.fetch_add(1, Ordering::Release);
-        ReleasedHandler {
-            shared: Arc::clone(&self.0),
-            id,
-            sent: None,
-        }
-    }
-
-    /// Cancels the handlers of all calls with this number, and forgets them, so that repeated cancellations cost
-    /// nothing.
-    fn cancel(&self, number: u64) {
-        let mut state = self.0.state.lock();
-        let ids: Vec<HandlerId> = state
-            .contexts
-            .range((number, 0)..=(number, u64::MAX))
-            .map(|(id, _)| *id)
-            .collect();
-        let contexts = ids.iter().filter_map(|id| state.contexts.remove(id));
-        let contexts: Vec<Context> = contexts.collect();
-        drop(state);
-        contexts.iter().for_each(Context::cancel);
-    }
-
-    /// Disconnects the contexts of all handlers.
-    fn disconnect(&self, orphans: &Orphans, has_departed: bool) {
-        let contexts = std::mem::take(&mut self.0.state.lock().contexts);
-        for context in contexts.values() {
-            context.disconnect(orphans, has_departed);
-        }
-    }
-
-    /// Returns `Ready` when fewer than `max` handlers are running, or with an error when one could not enqueue its
-    /// reply. With a `max` of 0, it waits only for an error.
-    fn poll_fewer(&self, max: usize, cx: &task::Context<'_>) -> Poll<Result<(), Status>> {
-        let mut state = self.0.state.lock();
-        if let Some(failure) = state.failure.take() {
-            self.0.running.fetch_sub(1, Ordering::Release);
-            return Poll::Ready(Err(failure));
-        }
-        if self.len() < max {
-            return Poll::Ready(Ok(()));
-        }
-        state.awaited = max;
-        match &mut state.stream {
-            Some(stream) => stream.clone_from(cx.waker()),
-            None => state.stream = Some(cx.waker().clone()),
-        }
-        Poll::Pending
-    }
-}
-
-impl ReleasedHandler {
-    /// Finishes the handler with the result of enqueueing its reply.
-    fn end(mut self, sent: Result<(), Status>) {
-        self.sent = Some(sent);
-    }
-}
-
-impl Drop for ReleasedHandler {
-    fn drop(&mut self) {
-        let failure = match self.sent.take() {
-            Some(sent) => sent.err(),
-            None if std::thread::panicking() => {
-                Some(Status::internal("a handler's reply panicked"))
-            }
-            // The runtime is shutting down.
-            None => None,
-        };
-        let mut state = self.shared.state.lock();
-        let context = state.contexts.remove(&self.id);
-        // One failure is enough to end the stream.
-        let failure = failure.filter(|_| state.failure.is_none());
-        let is_awaited = match failure {
-            None => self.shared.running.fetch_sub(1, Ordering::Release) <= state.awaited,
-            Some(_) => {
-                state.failure = failure;
-                true
-            }
-        };
-        let stream = state.stream.take_if(|_| is_awaited);
-        drop(state);
-        // Dropped outside the lock, because request extensions may have user-defined destructors.
-        drop(context);
-        if let Some(stream) = stream {
-            stream.wake();
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::task::Wake;
-
-    use tonic::{Code, Request};
-
-    use super::*;
-    use crate::observe::metrics::HandlerMeter;
-    use crate::server::handler::UNKNOWN;
-
-    /// Counts how often a task is woken.
-    #[derive(Default)]
-    struct Woken(AtomicUsize);
-
-    impl Wake for Woken {
-        fn wake(self: Arc<Self>) {
-            self.0.fetch_add(1, Ordering::Relaxed);
-        }
-    }
-
-    impl Woken {
-        fn count(&self) -> usize {
-            self.0.load(Ordering::Relaxed)
-        }
-    }
-
-    fn add(handlers: &ReleasedHandlers, number: u64) -> ReleasedHandler {
-        let request = Request::new(());
-        let (context, ()) = Context::of(&UNKNOWN, request, None, None, &HandlerMeter::default());
-        handlers.add(number, context)
-    }
-
-    #[test]
-    fn stream_is_woken_only_below_awaited_handler_count() {
-        let (handlers, woken) = (ReleasedHandlers::default(), Arc::<Woken>::default());
-        let waker = Waker::from(Arc::clone(&woken));
-        let cx = task::Context::from_waker(&waker);
-        let [first, second, third, _fourth] = [1, 2, 3, 4].map(|number| add(&handlers, number));
-        assert!(handlers.poll_fewer(0, &cx).is_pending());
-        first.end(Ok(()));
-        assert_eq!((handlers.len(), woken.count()), (3, 0));
-        assert!(handlers.poll_fewer(2, &cx).is_pending());
-        second.end(Ok(()));
-        assert_eq!((handlers.len(), woken.count()), (2, 0));
-        third.end(Ok(()));
-        assert_eq!((handlers.len(), woken.count()), (1, 1));
-        assert!(matches!(handlers.poll_fewer(2, &cx), Poll::Ready(Ok(()))));
-    }
-
-    #[test]
-    fn failed_handler_counts_until_stream_sees_the_failure() {
-        let handlers = ReleasedHandlers::default();
-        add(&handlers, 1).end(Err(Status::resource_exhausted("no room")));
-        assert_eq!(handlers.len(), 1);
-        let seen = handlers.poll_fewer(0, &task::Context::from_waker(Waker::noop()));
-        let Poll::Ready(Err(status)) = seen else {
-            panic!("the stream has to end: {seen:?}");
-        };
-        assert_eq!(status.code(), Code::ResourceExhausted);
-    }
 }

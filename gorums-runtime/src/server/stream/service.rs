@@ -17,13 +17,16 @@ use tonic::server::NamedService;
 use tonic::{Request, Status};
 
 use super::ageing::Ageing;
+use super::credit::Grantor;
 use super::dispatch::{MakeHandler, Methods};
+use super::intake::Intake;
 use super::keepalive::{self, KeepAlive};
 use super::ordering::{ClientName, NamedClients, StreamName};
 use super::proxied::Proxied;
 use super::response_body::{Outgoing, StreamResponse};
 use super::session::Session;
 use crate::client::stream::{ReverseServer, ReverseSession, ReverseStream};
+use crate::net::flow::LinkInfo;
 #[cfg(feature = "metrics")]
 use crate::observe::metrics::{
     Metrics, SERVER_STREAMS, SERVER_UNREAD, Samples, ServerMeter, Source,
@@ -32,15 +35,15 @@ use crate::rpc::{ANONYMOUS_NODE_ID, MethodDescriptor, NodeId, claimed_id};
 use crate::server::handler::ServerShared;
 #[cfg(feature = "metrics")]
 use crate::server::limits::AddressQuotas;
-use crate::server::limits::{ChunkedBody, RejectDelay, Reservation};
+use crate::server::limits::{ChunkedBody, RejectDelay, StreamLimits};
 use crate::server::peer::{
     CallbackNode, Clients, Hop, Member, Peer, Process, Registration, address,
 };
-use crate::util::{debug_fields, delayable, parse_decimal};
+use crate::util::{Purpose, Reservation, debug_fields, delayable, parse_decimal};
 use crate::wire::{
-    ACCEPTED, CLIENT, Capacity, Compressor, Decompressor, EXTENSIONS, FOLLOWS, InterleavedBody,
+    ACCEPTED, CLIENT, CREDIT, Capacity, Compressor, Decompressor, FOLLOWS, InterleavedBody,
     KEEP_ALIVE, LANE_OF, LANE_PATH, LANES, MessageReader, PATH, PROXIED, Queue, QueueBody,
-    ReverseBody, SERVICE, STREAM, legacy,
+    ReverseBody, SERVICE, STREAM, Support, legacy,
 };
 
 /// The gRPC service that serves replica methods on node streams.
@@ -140,7 +143,7 @@ impl NodeStreams {
         let clients = clients.filter(|_| requested.lane_of.is_none());
         let client = clients.and_then(|clients| {
             let (requests, reverse) = ReverseBody::new();
-            let carrier = ReverseStream::new(requests, requested.extended, gone.clone());
+            let carrier = ReverseStream::new(requests, requested.support, gone.clone());
             Some((clients.admit(process, address, carrier)?, reverse))
         });
         let (client, reverse) = client.unzip();
@@ -150,7 +153,9 @@ impl NodeStreams {
         }
         let is_reverse = head.extensions.remove::<Reverse>().is_some();
         let hop: Option<Hop> = head.extensions.remove();
-        let ageing = Ageing::new(hop.as_ref(), requested.extended, requested.may_be_proxied);
+        let extended = requested.support.is_extended();
+        let ageing = Ageing::new(hop.as_ref(), extended, requested.may_be_proxied);
+        let intake = self.intake(requested.support, head.extensions.remove());
         let proxied = hop
             .filter(|_| requested.may_be_proxied)
             .and_then(|hop| Proxied::new(&hop));
@@ -179,7 +184,7 @@ impl NodeStreams {
             methods: Arc::clone(&self.methods),
             shared: self.shared.clone(),
             peer: Arc::new(peer),
-            extended: requested.extended,
+            extended,
             accepts_calls: requested.accepts_calls
                 || registration.as_ref().is_some_and(Registration::is_member),
             ordering,
@@ -193,7 +198,7 @@ impl NodeStreams {
             progress: proxied.as_ref().map(|it| Arc::clone(&it.progress)),
             is_reverse,
         };
-        let session = session.run(requests, Reservation::new(&quota.backlog, 0));
+        let session = session.run(requests, Reservation::new(&quota.backlog, 0), intake);
         self.shared.handlers.spawn(delayable(session));
         let outgoing = Outgoing {
             messages: replies,
@@ -205,6 +210,28 @@ impl NodeStreams {
             _open: self.open.token(),
         };
         Ok((requested, outgoing))
+    }
+
+    /// Creates the backpressure of a stream. `link` is unknown in a tonic server of the user's, and for reverse calls.
+    fn intake(&self, support: Support, link: Option<LinkInfo>) -> Intake {
+        let memory = &self.shared.quotas.memory;
+        let (limits, default) = (self.shared.limits, StreamLimits::new());
+        let is_lowered =
+            limits.backlog < default.backlog || limits.backlog_bytes < default.backlog_bytes;
+        // A client may send one window beyond the backlog, as it could without credit. If that window is unknown, a lowered
+        // backlog says that the user wants little more.
+        let max_overflow = match link {
+            None if is_lowered => 0,
+            _ => link.unwrap_or_default().window,
+        };
+        let credit = (support == Support::Credit)
+            .then(|| Grantor::new(memory, link.unwrap_or_default(), max_overflow));
+        let max_message_bytes = self.shared.max_message_size.max_bytes();
+        Intake::new(
+            &memory.account(Purpose::Requests),
+            credit,
+            max_message_bytes,
+        )
     }
 
     /// Opens a stream over HTTP/2.
@@ -225,9 +252,7 @@ impl NodeStreams {
         let headers = response.headers_mut();
         let grpc = HeaderValue::from_static("application/grpc");
         headers.insert(http::header::CONTENT_TYPE, grpc);
-        if requested.extended {
-            headers.insert(EXTENSIONS, HeaderValue::from_static("1"));
-        }
+        requested.support.announce(headers);
         headers.insert(FOLLOWS, HeaderValue::from_static("1"));
         headers.insert(LANES, HeaderValue::from_static("1"));
         headers.insert(ACCEPTED, HeaderValue::from_static("1"));
@@ -253,16 +278,13 @@ impl ReverseServer for NodeStreams {
     fn open(
         &self,
         node: NodeId,
-        is_extended: bool,
+        support: Support,
         requests: Body,
         closed: CancellationToken,
     ) -> Result<ReverseSession, Status> {
         let mut request = http::Request::new(requests);
         request.extensions_mut().insert(Member(node));
-        if is_extended {
-            let extended = HeaderValue::from_static("1");
-            request.headers_mut().insert(EXTENSIONS, extended);
-        }
+        support.announce(request.headers_mut());
         request.extensions_mut().insert(Reverse);
         let mut server = self.clone();
         server.shared.orphans.closed = closed;
@@ -329,8 +351,7 @@ debug_fields!(NodeStreams, |it| {
 struct StreamHeaders {
     /// Whether the client accepts calls from the server.
     accepts_calls: bool,
-    /// Whether the client supports the protocol extensions.
-    extended: bool,
+    support: Support,
     /// Whether the client supports the signals for streams that pass through a proxy.
     may_be_proxied: bool,
     /// The stream's name, if the client gave one.
@@ -366,13 +387,15 @@ impl StreamHeaders {
             keepalive::interval,
         )?;
         let lane_of = header(headers, LANE_OF, "32 lower-case hex digits", client_name)?;
+        let support = Support::of(headers.as_ref());
+        headers.remove(CREDIT);
         headers.remove(LANE_OF);
         headers.remove(CLIENT);
         headers.remove(STREAM);
         Ok(Self {
             accepts_calls: node_id == Some(ANONYMOUS_NODE_ID),
-            extended: headers.contains_key(EXTENSIONS),
-            may_be_proxied: headers.contains_key(EXTENSIONS) && headers.contains_key(PROXIED),
+            support,
+            may_be_proxied: support.is_extended() && headers.contains_key(PROXIED),
             name: client
                 .zip(stream)
                 .map(|(client, number)| StreamName { client, number }),

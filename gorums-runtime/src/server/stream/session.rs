@@ -14,18 +14,20 @@ use tonic::{Code, Status};
 use super::ageing::{Ageing, Departure, Verdict};
 use super::backlog::{Backlog, QueuedRequest, Request};
 use super::dispatch::{Call, MethodEntry, Methods};
+use super::intake::Intake;
 use super::ordering::StreamEntry;
 use super::proxied::Progress;
 use super::scheduler::Scheduler;
+use super::state::Event;
 use crate::rpc::{Deadline, GRPC_TIMEOUT, MethodDescriptor};
 use crate::server::handler::{Context, ReplyEncoder, ServerShared, failure, reply};
-use crate::server::limits::Reservation;
 use crate::server::peer::{ConnectedClient, Peer, Registration};
 use crate::server::request::panicked_before_handler;
-use crate::util::{Panicked, PollOnWake};
+use crate::util::{Panicked, PollOnWake, Reservation};
 use crate::wire::{
-    BLOCKED_NOTICE, CANCEL, CallNumber, FLUSH, FLUSH_NAME, FOLLOWS, FROM_SERVER, KEEP_ALIVE,
-    MessageHeader, MessageReader, MethodName, Payload, Queue, Received, ReplyTo, StreamMessage,
+    BLOCKED_NOTICE, CANCEL, CREDIT, CallNumber, FLUSH, FLUSH_NAME, FOLLOWS, FROM_SERVER, Grant,
+    KEEP_ALIVE, MessageHeader, MessageReader, MethodName, Payload, Queue, Received, ReplyTo,
+    StreamMessage, Usage,
 };
 
 /// Max steps before the session yields to other tasks. Most requests take two.
@@ -76,8 +78,13 @@ enum Pause {
 
 impl Session {
     /// Handles requests until the stream ends. The backlog is charged to `reservation`.
-    pub(super) async fn run(self, mut requests: MessageReader, reservation: Reservation) {
-        let mut scheduler = Scheduler::new(self.shared.limits, reservation);
+    pub(super) async fn run(
+        self,
+        mut requests: MessageReader,
+        reservation: Reservation,
+        intake: Intake,
+    ) {
+        let mut scheduler = Scheduler::new(self.shared.limits, reservation, intake);
         // If something panics, the client still learns that its stream has ended.
         let outcome = AssertUnwindSafe(self.serve(&mut requests, &mut scheduler)).catch_unwind();
         let outcome = outcome.await.unwrap_or_else(|payload| {
@@ -87,12 +94,12 @@ impl Session {
         self.shared
             .meter
             .note_waiting(&mut scheduler.reported_backlog, 0);
-        // Running handlers can no longer reply.
-        // A client without the extensions departs with a half-close. For reverse calls, the stream's reader decides.
-        let has_departed = scheduler.is_flushed
-            || scheduler.is_last
-            || (scheduler.closed && !self.extended)
-            || self.is_reverse;
+        if self.is_reverse && scheduler.intake.credit.is_some() {
+            // The stream outlives this session, and rejects further calls.
+            self.send_grant(Grant(u64::MAX));
+        }
+        // Running handlers can no longer reply. For reverse calls, the stream's reader decides whether to cancel them.
+        let has_departed = scheduler.state.has_departed(self.extended) || self.is_reverse;
         scheduler.disconnect(&self.shared.orphans, has_departed);
         if let Err(status) = outcome {
             let is_unread = matches!(status.code(), Code::ResourceExhausted | Code::Aborted);
@@ -130,6 +137,12 @@ impl Session {
                 scheduler.slow_polls.start();
                 let polled = self.poll(requests, scheduler, cx);
                 scheduler.slow_polls.stop();
+                scheduler.charge(requests.partial_bytes());
+                if scheduler.state.may_take_requests()
+                    && let Some(grant) = scheduler.intake.grant(&mut scheduler.backlog, cx)
+                {
+                    self.send_grant(grant);
+                }
                 self.shared
                     .meter
                     .note_waiting(&mut scheduler.reported_backlog, scheduler.backlog.len());
@@ -144,28 +157,29 @@ impl Session {
                 }
             });
             match pause.await? {
-                // OK tells the client that every request was handled or answered, so it must not be sent while
-                // further requests may be on their way.
-                Pause::Done if scheduler.closed || scheduler.is_last => return Ok(()),
+                Pause::Done if scheduler.state.has_all_requests() => return Ok(()),
                 Pause::Done => return Err(self.rejection()),
                 Pause::Yield => {
                     tokio::task::yield_now().await;
                     has_yielded = true;
                 }
                 Pause::Stopped => {
-                    scheduler.is_rejecting = true;
+                    scheduler.state.apply(Event::StopAccepting);
                     end.set(PollOnWake::new(self.next_end(false, false)));
                     self.refuse(std::mem::take(&mut scheduler.backlog))?;
                 }
                 Pause::DrainExpired => {
-                    let departure = match scheduler.is_last || self.is_superseded() {
-                        _ if scheduler.closed => Departure::HalfClosed,
+                    let state = scheduler.state;
+                    let departure = match state.has_all_requests() || self.is_superseded() {
+                        _ if state.is_half_closed() => Departure::HalfClosed,
                         true => Departure::Moved,
                         false => Departure::Staying,
                     };
-                    scheduler.is_rejecting |= departure == Departure::Staying;
+                    if departure == Departure::Staying {
+                        scheduler.state.apply(Event::StopAccepting);
+                    }
                     let may_expire = match self.ageing.check(departure, scheduler.is_busy()) {
-                        Verdict::End if scheduler.closed => return Ok(()),
+                        Verdict::End if state.is_half_closed() => return Ok(()),
                         Verdict::End => return Err(self.rejection()),
                         verdict => verdict == Verdict::CheckAgain,
                     };
@@ -173,6 +187,12 @@ impl Session {
                 }
                 Pause::Gone => return Err(self.gone()),
             }
+        }
+    }
+
+    fn send_grant(&self, grant: Grant) {
+        if let Some(frame) = grant.encode(if self.is_reverse { FROM_SERVER } else { 0 }) {
+            self.queue.push_grant(&frame);
         }
     }
 
@@ -279,7 +299,8 @@ impl Session {
                 self.start(queued.request, payload, scheduler)?;
             } else if scheduler.is_done() {
                 return Poll::Ready(Ok(Pause::Done));
-            } else if !scheduler.can_read() {
+            } else if !scheduler.can_read(requests.partial_bytes(), cx) {
+                requests.forget_last();
                 scheduler.release_ordering();
                 return Poll::Pending;
             } else if let (received_at, Some(received)) = (requests.received_at(), requests.next()?)
@@ -287,7 +308,9 @@ impl Session {
                 self.dispatch(received, received_at, scheduler)?;
             } else {
                 scheduler.release_ordering();
-                scheduler.closed = !ready!(requests.poll_more(cx))?;
+                if !ready!(requests.poll_more(cx))? {
+                    scheduler.state.apply(Event::HalfClose);
+                }
                 scheduler.burst.end();
             }
         }
@@ -332,12 +355,25 @@ impl Session {
             }
             // The client sends its further requests on its next stream.
             Received::Message(message) if self.is_control(&message, FOLLOWS) => {
-                scheduler.is_last = true;
-                // Reverse calls have no half-close of their own that could end the session.
-                scheduler.is_rejecting |= self.is_reverse;
+                scheduler.state.apply(Event::LastRequest);
+                if self.is_reverse {
+                    // Reverse calls have no half-close of their own that could end the session.
+                    scheduler.state.apply(Event::StopAccepting);
+                }
             }
             Received::Message(message) if self.is_control(&message, KEEP_ALIVE) => {
                 self.progress.iter().for_each(|it| it.record(&message));
+            }
+            Received::Message(message) if self.is_control(&message, CREDIT) => {
+                if let Some((credit, mut usage)) = scheduler
+                    .intake
+                    .credit
+                    .as_mut()
+                    .zip(Usage::decode(&message))
+                {
+                    usage.has_nested &= self.serves_calls();
+                    credit.record_usage(usage);
+                }
             }
             Received::Message(message) => self.accept(message, received_at, scheduler)?,
             Received::TooLarge(reply, bytes) if self.is_reply(&reply) => {
@@ -363,6 +399,11 @@ impl Session {
         self.extended && message.method().is_empty() && message.has(key)
     }
 
+    /// Returns whether the client serves calls itself. Only then can it make nested calls.
+    fn serves_calls(&self) -> bool {
+        self.extended && (self.accepts_calls || self.peer.is_member())
+    }
+
     /// Returns whether `message` is a reply to a reverse call.
     fn is_reply(&self, message: &StreamMessage<'_>) -> bool {
         self.accepts_calls && message.number() & FROM_SERVER != 0
@@ -376,11 +417,15 @@ impl Session {
         scheduler: &mut Scheduler,
     ) -> Result<(), Status> {
         let name = message.method();
-        let is_one_way = || {
-            CallNumber::received(message.number()).is_some_and(|it| it.one_way_index().is_some())
-        };
-        scheduler.is_flushed = name == FLUSH_NAME || (scheduler.is_flushed && !is_one_way());
-        if scheduler.is_rejecting {
+        if name == FLUSH_NAME {
+            scheduler.state.apply(Event::Barrier);
+        } else if CallNumber::received(message.number())
+            .and_then(CallNumber::one_way_index)
+            .is_some()
+        {
+            scheduler.state.apply(Event::OneWayMessage);
+        }
+        if scheduler.state.is_rejecting() {
             return self.reject(&message, &self.rejection(), scheduler);
         }
         if let Some(excess) = message.excess() {
@@ -394,15 +439,16 @@ impl Session {
             Methods::UNKNOWN => Payload::copied(name),
             _ => message.payload(),
         };
-        // Only a client that serves calls can make nested calls.
-        let serves_calls = self.extended && (self.accepts_calls || self.peer.is_member());
         let request = Request {
             number: message.number(),
             method,
-            is_nested: serves_calls && CallNumber::is_nested(message.number()),
+            is_nested: CallNumber::is_nested(message.number()) && self.serves_calls(),
             entries: message.entries().to_entries(),
             deadline: Deadline::received(received_at, message.entries().value_of(GRPC_TIMEOUT)),
         };
+        scheduler
+            .intake
+            .record_request(payload.bytes().len() + request.entries.len());
         if scheduler.can_start() && scheduler.backlog.is_empty() {
             return self.start(request, payload, scheduler);
         }
@@ -478,7 +524,8 @@ impl Session {
         status: &Status,
         scheduler: &mut Scheduler,
     ) -> Result<(), Status> {
-        scheduler.record_rejection();
+        scheduler.state.apply(Event::Rejection);
+        scheduler.intake.record_request(request.method().len());
         self.fail(
             request.number(),
             MethodName::Received(request.method()),

@@ -16,7 +16,7 @@ pub(crate) const LAYERS: [(&str, &[&str]); 10] = [
     ("util", &[]),
     ("rpc", &[]),
     ("observe", &["metrics", "telemetry"]),
-    ("net", &["io", "tls", "dial", "channel"]),
+    ("net", &["io", "flow", "tls", "dial", "channel"]),
     ("wire", &[]),
     (
         "client",

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use tokio::time::Instant;
 
-use super::{Cancellations, NeedsOpen, Origin, StreamState, TimerChange, Unacked};
+use super::{NeedsOpen, Origin, StreamState, TimerChange, Unacked};
 use crate::rpc::Deadline;
 use crate::wire::{GrpcFrame, StreamNumber};
 
@@ -61,7 +61,7 @@ impl StreamState {
             kind: Kind::Parked,
         }));
         self.is_started = false;
-        self.cancellations = Cancellations::Unknown(Vec::new());
+        self.reset_negotiation();
         self.unacked = Unacked::default();
         unsent
     }

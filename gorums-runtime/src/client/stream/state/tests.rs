@@ -94,11 +94,9 @@ fn sent(state: &mut StreamState) -> Vec<i64> {
     let (mut batch, stream) = (Batch::default(), state.queue().stream());
     let mut cx = Context::from_waker(Waker::noop());
     let mut all = Vec::new();
-    while state.queue().len() > 0 {
-        // The queue may yield once to batch more messages.
-        if state.poll_take(stream, &mut batch, &mut cx).is_ready() {
-            all.extend(numbers(batch.send()));
-        }
+    // The queue may yield once to batch more messages.
+    while (0..2).any(|_| state.poll_take(stream, &mut batch, &mut cx) == Poll::Ready(true)) {
+        all.extend(numbers(batch.send()));
     }
     all
 }
@@ -365,7 +363,7 @@ fn cancel_dequeues_the_request_and_notifies_extended_nodes() {
         }
         state.open(is_extended);
         assert!(state.cancel(calls[3].number).is_none());
-        let told: &[i64] = if is_extended { &[3, -1, -2, -4] } else { &[3] };
+        let told: &[i64] = if is_extended { &[-1, -2, -4, 3] } else { &[3] };
         assert_eq!(sent(&mut state), told);
     }
 }

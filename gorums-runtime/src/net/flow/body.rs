@@ -1,0 +1,150 @@
+//! Ties request bodies to their HTTP/2 streams.
+//!
+//! hyper 1 does not tell a service a request's stream id, so the filter adds it to the request as a header, the *tag*.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use bytes::Bytes;
+use http::{HeaderName, Request};
+use http_body::{Frame, SizeHint};
+use tonic::Status;
+use tonic::body::Body;
+
+use super::LinkInfo;
+use super::streams::Streams;
+use crate::util::{ByteBudget, MemoryBudget, Mutex};
+
+const TAG_NAME: &str = "gorums-h2-stream";
+const TAG_VALUE_BYTES: usize = 16;
+
+/// The size of a tag in a frame.
+pub(super) const TAG_BYTES: usize = 3 + TAG_NAME.len() + TAG_VALUE_BYTES;
+
+/// The size of a tag, as the limit on a request's headers counts it.
+pub(crate) const TAG_HEADER_BYTES: u32 = (32 + TAG_NAME.len() + TAG_VALUE_BYTES) as u32;
+
+/// The request bodies of one connection to a server. Clones share the state.
+#[derive(Clone, Debug)]
+pub(crate) struct InboundStreams {
+    pub(super) streams: Arc<Mutex<Streams>>,
+    /// Masks the ids in tags, so that a client cannot forge one.
+    secret: u64,
+}
+
+impl InboundStreams {
+    pub(crate) fn new(memory: &Arc<MemoryBudget>) -> Self {
+        Self {
+            streams: Arc::new(Mutex::new(Streams::new(memory))),
+            secret: getrandom::u64().unwrap_or(0),
+        }
+    }
+
+    /// Returns the connection's account. The connection is throttled while that is full.
+    pub(crate) fn account(&self) -> Arc<ByteBudget> {
+        Arc::clone(self.streams.lock().reservation.budget())
+    }
+
+    pub(crate) fn link(&self) -> LinkInfo {
+        let streams = self.streams.lock();
+        LinkInfo {
+            window: streams.h2_initial as usize,
+            is_long: streams.is_long.unwrap_or(true),
+        }
+    }
+
+    /// Appends the tag of stream `id`, as an HPACK literal that leaves the decoder's table alone.
+    pub(super) fn push_tag(&self, output: &mut Vec<u8>, id: u32) {
+        output.extend_from_slice(&[0, TAG_NAME.len() as u8]);
+        output.extend_from_slice(TAG_NAME.as_bytes());
+        output.push(TAG_VALUE_BYTES as u8);
+        let masked = u64::from(id) ^ self.secret;
+        let digits = (0..TAG_VALUE_BYTES)
+            .rev()
+            .map(|at| masked >> (4 * at) & 0xf);
+        output.extend(digits.map(|digit| b"0123456789abcdef"[digit as usize]));
+    }
+
+    /// Removes the tag of `request`, and makes its body report what is read. Returns `None` if the body has arrived whole, and
+    /// is too small to matter.
+    pub(crate) fn attach(&self, request: &mut Request<Body>) -> Option<StreamWindow> {
+        const NAME: HeaderName = HeaderName::from_static(TAG_NAME);
+        let http::header::Entry::Occupied(tags) = request.headers_mut().entry(NAME) else {
+            return None;
+        };
+        let tag = tags.remove_entry_mult().1.last()?;
+        let masked = u64::from_str_radix(tag.to_str().ok()?, 16).ok()?;
+        let id = u32::try_from(masked ^ self.secret).ok()?;
+        let window = self.streams.lock().attach(id).then(|| StreamWindow {
+            streams: Arc::clone(&self.streams),
+            id,
+        })?;
+        *request.body_mut() = Body::new(MeteredBody {
+            body: std::mem::take(request.body_mut()),
+            window: window.clone(),
+        });
+        Some(window)
+    }
+}
+
+/// The receive window of one request.
+#[derive(Clone, Debug)]
+pub(crate) struct StreamWindow {
+    streams: Arc<Mutex<Streams>>,
+    id: u32,
+}
+
+impl StreamWindow {
+    /// Returns whether the client has sent the whole request.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.streams.lock().is_ended(self.id)
+    }
+
+    /// Lets the client send `bytes` more at once, even while the connection is throttled.
+    pub(crate) fn expect(&self, bytes: usize) {
+        self.streams.lock().expect(self.id, bytes);
+    }
+}
+
+struct MeteredBody {
+    body: Body,
+    window: StreamWindow,
+}
+
+impl http_body::Body for MeteredBody {
+    type Data = Bytes;
+    type Error = Status;
+
+    #[inline]
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let frame = Pin::new(&mut self.body).poll_frame(cx);
+        let len = match &frame {
+            Poll::Ready(Some(Ok(frame))) => Some(frame.data_ref().map_or(0, Bytes::len)),
+            Poll::Ready(_) => Some(0),
+            Poll::Pending => None,
+        };
+        let writer = self.window.streams.lock().read(self.window.id, len);
+        if let Some(writer) = writer {
+            writer.wake();
+        }
+        frame
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+impl Drop for MeteredBody {
+    fn drop(&mut self) {
+        self.window.streams.lock().remove(self.window.id);
+    }
+}

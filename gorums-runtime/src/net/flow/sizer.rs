@@ -1,0 +1,55 @@
+//! Sizes a window by the bandwidth-delay product.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// The ratio of the window to the data of one period. A sender that fills its window thus triples it in each round trip.
+const GAIN: usize = 3;
+
+/// An estimate of the window that keeps a link busy.
+#[derive(Debug)]
+pub(crate) struct WindowSizer {
+    /// At least one round trip. A longer period gives a larger window, and a longer queue on a slow link.
+    pub(crate) period: Duration,
+    min_bytes: usize,
+    window: usize,
+    period_start: Instant,
+    period_bytes: usize,
+}
+
+impl WindowSizer {
+    pub(crate) fn new(min_bytes: usize, period: Duration) -> Self {
+        Self {
+            period,
+            min_bytes,
+            window: min_bytes,
+            period_start: Instant::now(),
+            period_bytes: 0,
+        }
+    }
+
+    pub(crate) fn min_bytes(&self) -> usize {
+        self.min_bytes
+    }
+
+    pub(crate) fn window(&self) -> usize {
+        self.window
+    }
+
+    /// Records that `bytes` have just arrived. The window grows at once, and shrinks by an eighth per period with traffic.
+    #[inline]
+    pub(crate) fn record(&mut self, bytes: usize) {
+        let now = Instant::now();
+        if now - self.period_start >= self.period {
+            (self.period_start, self.period_bytes) = (now, 0);
+            self.window = self.min_bytes.max(self.window - self.window / 8);
+        }
+        self.period_bytes = self.period_bytes.saturating_add(bytes);
+        self.window = self.window.max(self.period_bytes.saturating_mul(GAIN));
+    }
+
+    pub(crate) fn reset(&mut self) {
+        self.window = self.min_bytes;
+    }
+}

@@ -1,0 +1,362 @@
+//! The receive windows of a server's streams.
+//!
+//! Normally they are h2's. While the connection holds its share of the memory budget, it is *throttled*: a SETTINGS frame shrinks
+//! all stream windows, and only a stream that is being read gets more. Holding back the connection's window instead would
+//! starve those streams too, and leave interleaved requests incomplete for ever.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::task::Waker;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::FRAME_BYTES;
+use crate::net::io::{DEFAULT_WINDOW_BYTES, push_initial_window, push_window_update};
+use crate::util::{MemoryBudget, Purpose, Reservation};
+
+/// The initial window of a throttled stream. Small requests fit into it, and so does the length of a larger one.
+pub(super) const THROTTLED_WINDOW_BYTES: i64 = 1024;
+
+/// The smallest window of a throttled stream that is being read.
+const MIN_STEP_BYTES: i64 = 16 * 1024;
+
+/// The limit on the overhead of a throttled connection's unread frames, while the budget is exhausted.
+const MAX_FRAME_OVERHEAD_BYTES: usize = 4 * 1024 * 1024;
+
+/// The data that a peer may send beyond its windows before it loses its connection.
+pub(super) const MAX_OVERRUN_BYTES: i64 = 1024 * 1024;
+
+/// The shortest time between a SETTINGS frame and one that opens the windows again.
+const MIN_THROTTLE_TIME: Duration = Duration::from_secs(1);
+
+/// The request bodies of one connection.
+#[derive(Debug)]
+pub(super) struct Streams {
+    open: BTreeMap<u32, Stream>,
+    last_id: u32,
+    /// The last id in the server's GOAWAY. h2 ignores later streams.
+    max_id: u32,
+    /// The initial window that h2 assumes, and the one that the peer was told.
+    pub(super) h2_initial: i64,
+    initial: i64,
+    is_throttled: bool,
+    /// The time of the last SETTINGS frame that was inserted.
+    changed_at: Option<Instant>,
+    /// Whether that frame, or else h2's, is unacknowledged.
+    awaits_ack: bool,
+    /// The size of the connection's window, which the throttled streams share.
+    shared_window: i64,
+    /// The streams whose window may need an update.
+    due: Vec<u32>,
+    /// The connection's task, while the connection is throttled.
+    writer: Option<Waker>,
+    unread_bytes: usize,
+    unread_frames: usize,
+    overrun: i64,
+    /// Charges the unread data.
+    pub(super) reservation: Reservation,
+    memory: Arc<MemoryBudget>,
+    pub(super) is_long: Option<bool>,
+}
+
+/// A request body. All positions count the bytes from its start.
+#[derive(Debug, Default)]
+struct Stream {
+    received: i64,
+    consumed: i64,
+    unread_frames: usize,
+    /// The sum of h2's WINDOW_UPDATE frames, and of those that the peer was sent.
+    ceiling: i64,
+    granted: i64,
+    /// The end of the message that the reader has memory for.
+    expected: i64,
+    /// The position up to which a throttled peer may send.
+    wanted: i64,
+    /// Whether the reader is waiting for data.
+    is_starved: bool,
+    /// Whether a reader has taken over the entry, and will remove it.
+    is_attached: bool,
+    is_ended: bool,
+}
+
+impl Streams {
+    pub(super) fn new(memory: &Arc<MemoryBudget>) -> Self {
+        Self {
+            open: BTreeMap::new(),
+            last_id: 0,
+            max_id: u32::MAX,
+            h2_initial: DEFAULT_WINDOW_BYTES,
+            initial: DEFAULT_WINDOW_BYTES,
+            is_throttled: false,
+            changed_at: None,
+            awaits_ack: true,
+            shared_window: 0,
+            due: Vec::new(),
+            writer: None,
+            unread_bytes: 0,
+            unread_frames: 0,
+            overrun: 0,
+            reservation: Reservation::new(&memory.account(Purpose::Requests), 0),
+            memory: Arc::clone(memory),
+            is_long: None,
+        }
+    }
+
+    /// Records a HEADERS frame. Returns whether it opens a stream, and is not a request's trailers.
+    pub(super) fn receive_headers(&mut self, id: u32, is_end: bool) -> bool {
+        if id <= self.last_id || id > self.max_id {
+            self.end(id);
+            return false;
+        }
+        self.last_id = id;
+        self.open.insert(
+            id,
+            Stream {
+                is_ended: is_end,
+                ..Stream::default()
+            },
+        );
+        if !self.is_throttled && self.initial < self.h2_initial {
+            self.due.push(id);
+        }
+        true
+    }
+
+    /// Records a DATA frame. Fails if the peer ignores the throttle.
+    #[inline]
+    pub(super) fn receive_data(&mut self, id: u32, len: usize, is_end: bool) -> io::Result<()> {
+        let Some(stream) = self.open.get_mut(&id) else {
+            return Ok(());
+        };
+        stream.is_ended |= is_end;
+        if len == 0 {
+            return Ok(());
+        }
+        stream.received += len as i64;
+        stream.unread_frames += 1;
+        let beyond = (stream.received - self.initial - stream.granted).min(len as i64);
+        self.unread_bytes += len;
+        self.unread_frames += 1;
+        self.charge();
+        if !self.is_throttled {
+            return Ok(());
+        }
+        if beyond > 0 && !self.awaits_ack {
+            self.overrun += beyond + FRAME_BYTES as i64;
+        }
+        let is_wasteful =
+            len < FRAME_BYTES && self.unread_frames * FRAME_BYTES > MAX_FRAME_OVERHEAD_BYTES;
+        if self.overrun > MAX_OVERRUN_BYTES || (is_wasteful && self.memory.is_exhausted()) {
+            return Err(overrun());
+        }
+        Ok(())
+    }
+
+    fn end(&mut self, id: u32) {
+        if let Some(stream) = self.open.get_mut(&id) {
+            stream.is_ended = true;
+        }
+    }
+
+    /// Records that a stream was reset, or that its response has ended. It may never have reached a reader.
+    pub(super) fn close(&mut self, id: u32, is_reset: bool) {
+        match self.open.get_mut(&id) {
+            Some(stream) if stream.is_attached => stream.is_ended |= is_reset,
+            _ => self.remove(id),
+        }
+    }
+
+    /// Records the server's GOAWAY.
+    pub(super) fn go_away(&mut self, last_id: u32) {
+        self.max_id = last_id;
+        let ignored = self.open.keys().filter(|id| **id > last_id);
+        for id in Vec::from_iter(ignored.copied()) {
+            self.close(id, true);
+        }
+    }
+
+    /// Records a WINDOW_UPDATE frame of h2's.
+    pub(super) fn raise_ceiling(&mut self, id: u32, bytes: u32) {
+        if let Some(stream) = self.open.get_mut(&id) {
+            stream.ceiling += i64::from(bytes);
+            self.due.push(id);
+        }
+    }
+
+    /// Records the `initial` window in h2's only SETTINGS frame.
+    pub(super) fn start(&mut self, initial: u32) {
+        (self.h2_initial, self.initial) = (initial.into(), initial.into());
+    }
+
+    /// Records an acknowledgement of SETTINGS. Returns whether it is for an inserted frame, so that h2 must not see it.
+    pub(super) fn receive_ack(&mut self) -> bool {
+        std::mem::take(&mut self.awaits_ack) && self.changed_at.is_some()
+    }
+
+    /// Returns whether the peer has yet to apply the throttle. The connection's window must not be refilled meanwhile.
+    pub(super) fn is_throttling(&self) -> bool {
+        self.is_throttled && (self.awaits_ack || self.initial > THROTTLED_WINDOW_BYTES)
+    }
+
+    /// Appends the frames that are due. `shared_window` returns the size of the connection's window.
+    #[inline]
+    pub(super) fn write_frames(
+        &mut self,
+        output: &mut Vec<u8>,
+        writer: &Waker,
+        shared_window: impl FnOnce() -> usize,
+    ) {
+        if self.is_throttled || self.initial < self.h2_initial || self.reservation.is_full() {
+            self.shared_window = shared_window() as i64;
+            self.adapt(output);
+            self.writer = self.is_throttled.then(|| writer.clone());
+        }
+        for id in self.due.drain(..) {
+            let Some(stream) = self.open.get_mut(&id).filter(|it| !it.is_ended) else {
+                continue;
+            };
+            let max = self.h2_initial + stream.ceiling;
+            let limit = if self.is_throttled {
+                stream.wanted.min(max)
+            } else {
+                max
+            };
+            if let Ok(increment @ 1..) = u32::try_from(limit - self.initial - stream.granted) {
+                stream.granted += i64::from(increment);
+                push_window_update(output, id, increment);
+            }
+        }
+    }
+
+    /// Starts or ends the throttle, and announces the initial window that goes with that.
+    #[cold]
+    fn adapt(&mut self, output: &mut Vec<u8>) {
+        let account = self.reservation.budget();
+        let is_settled = self
+            .changed_at
+            .is_none_or(|at| at.elapsed() >= MIN_THROTTLE_TIME);
+        let may_open = is_settled && account.bytes() < account.max_bytes() / 2;
+        if !self.is_throttled && account.is_full() {
+            (self.is_throttled, self.overrun) = (true, 0);
+            self.open.values_mut().for_each(|it| it.wanted = 0);
+        }
+        // A peer may answer two frames with one acknowledgement.
+        if self.awaits_ack {
+            return;
+        }
+        let initial = if self.is_throttled && self.initial > THROTTLED_WINDOW_BYTES {
+            THROTTLED_WINDOW_BYTES
+        } else if may_open {
+            // No stream may get more than h2 accepts. Those that get less are topped up.
+            let open = self.open.values().filter(|it| !it.is_ended);
+            let lead = open.map(|it| it.granted - it.ceiling).max().unwrap_or(0);
+            self.is_throttled = false;
+            self.h2_initial - lead.max(0)
+        } else {
+            return;
+        };
+        self.changed_at = Some(Instant::now());
+        if std::mem::replace(&mut self.initial, initial) != initial {
+            self.awaits_ack = true;
+            push_initial_window(output, initial as u32);
+        }
+        let step = self.step();
+        for (id, stream) in &mut self.open {
+            if stream.is_starved {
+                stream.want_more(step);
+            }
+            self.due.push(*id);
+        }
+    }
+
+    /// Returns the window of a throttled stream that is being read.
+    fn step(&self) -> i64 {
+        (self.shared_window / self.open.len().max(1) as i64).max(MIN_STEP_BYTES)
+    }
+
+    /// Hands a stream to its reader. Returns `false`, and forgets the stream, if it has arrived whole and is too small to matter.
+    pub(super) fn attach(&mut self, id: u32) -> bool {
+        let Some(stream) = self.open.get_mut(&id).filter(|it| !it.is_attached) else {
+            return false;
+        };
+        if stream.is_ended && stream.received <= THROTTLED_WINDOW_BYTES {
+            self.remove(id);
+            return false;
+        }
+        stream.is_attached = true;
+        true
+    }
+
+    /// Returns whether the peer has sent the whole body.
+    pub(super) fn is_ended(&self, id: u32) -> bool {
+        self.open.get(&id).is_none_or(|it| it.is_ended)
+    }
+
+    /// Records that the reader has memory for `bytes` more.
+    pub(super) fn expect(&mut self, id: u32, bytes: usize) {
+        if let Some(stream) = self.open.get_mut(&id) {
+            stream.expected = stream.consumed + bytes as i64;
+        }
+    }
+
+    /// Records that the reader has taken a frame of `len` bytes, or found none. Returns the connection's task if it must send
+    /// an update.
+    #[inline]
+    pub(super) fn read(&mut self, id: u32, len: Option<usize>) -> Option<Waker> {
+        let step = self.is_throttled.then(|| self.step());
+        let stream = self.open.get_mut(&id)?;
+        stream.is_starved = len.is_none();
+        if let Some(len @ 1..) = len.filter(|_| stream.unread_frames > 0) {
+            stream.unread_frames -= 1;
+            // The last frame settles the padding, which the reader does not see.
+            let unread = stream.received - stream.consumed;
+            let len = if stream.unread_frames == 0 {
+                unread
+            } else {
+                unread.min(len as i64)
+            };
+            stream.consumed += len;
+            self.unread_bytes -= len as usize;
+            self.unread_frames -= 1;
+        }
+        let is_due = step.is_some_and(|step| stream.want_more(step));
+        self.charge();
+        is_due.then(|| self.due.push(id))?;
+        self.writer.take()
+    }
+
+    pub(super) fn remove(&mut self, id: u32) {
+        if let Some(stream) = self.open.remove(&id) {
+            self.unread_bytes -= (stream.received - stream.consumed) as usize;
+            self.unread_frames -= stream.unread_frames;
+            self.charge();
+        }
+    }
+
+    #[inline]
+    fn charge(&mut self) {
+        self.reservation
+            .set_coarse(self.unread_bytes + self.unread_frames * FRAME_BYTES);
+    }
+}
+
+impl Stream {
+    /// Extends the throttled window of a stream that is being read, once half of it is used. Returns whether it has grown.
+    fn want_more(&mut self, step: i64) -> bool {
+        // The window starts small, because the reader may turn down the first message.
+        let step = step.min(self.consumed).max(THROTTLED_WINDOW_BYTES);
+        let position = self.consumed.max(self.expected);
+        let is_low = !self.is_ended && self.wanted < position + step / 2;
+        if is_low {
+            self.wanted = position + step;
+        }
+        is_low
+    }
+}
+
+/// Returns the error that closes the connection of a peer that ignores flow control.
+pub(super) fn overrun() -> io::Error {
+    io::Error::other("the client has sent more than the server has memory for")
+}

@@ -1,0 +1,310 @@
+//! Grants credit to a stream's client; see [`SendCredit`](crate::wire::SendCredit).
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::Context;
+use std::time::Duration;
+
+use tokio::time::{Sleep, sleep};
+
+use crate::net::flow::{LinkInfo, WindowSizer};
+use crate::util::{MemoryBudget, Purpose, Reservation};
+use crate::wire::{
+    Grant, INITIAL_CREDIT_BYTES, MAX_BATCH_BYTES, REPORT_STEP_BYTES, REQUEST_COST_BYTES, Usage,
+};
+
+/// A bound on most round trips. The client may be behind a proxy, so that of the connection says little.
+const SIZING_PERIOD: Duration = Duration::from_millis(250);
+
+/// The smallest increase of the limit that is worth a message.
+const MIN_GRANT_BYTES: u64 = 64 * 1024;
+
+/// The time between two checks for unused credit.
+const IDLE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The credit of one stream, at the end that handles its requests.
+pub(super) struct Grantor {
+    sizer: WindowSizer,
+    max_window: usize,
+    /// The limit on the requests beyond the backlog's limits.
+    max_overflow: usize,
+    usage: Usage,
+    granted: u64,
+    /// The cost that may still arrive. The server counts for itself, because a client can lie.
+    expected: i64,
+    /// Whether a request has arrived that the client had no credit for.
+    is_overrun: bool,
+    /// Charges the unused credit beyond the smallest window.
+    reservation: Reservation,
+    /// The timer of the next check for unused credit, and the usage at its start.
+    idle: Option<(Pin<Box<Sleep>>, u64)>,
+}
+
+impl Grantor {
+    pub(super) fn new(memory: &Arc<MemoryBudget>, link: LinkInfo, max_overflow: usize) -> Self {
+        let LinkInfo { window, is_long } = link;
+        let base = memory.base_window();
+        Self {
+            sizer: WindowSizer::new(base, SIZING_PERIOD),
+            max_window: window.max(base),
+            max_overflow: max_overflow.max(base),
+            usage: Usage::default(),
+            granted: INITIAL_CREDIT_BYTES,
+            expected: INITIAL_CREDIT_BYTES as i64,
+            is_overrun: false,
+            reservation: Reservation::new(&memory.account(Purpose::Window { is_long }), 0),
+            idle: None,
+        }
+    }
+
+    /// Returns whether the client has kept to its credit, so that the stream must be read.
+    #[inline]
+    pub(super) fn is_honoured(&self) -> bool {
+        !self.is_overrun
+    }
+
+    pub(super) fn max_window(&self) -> usize {
+        self.max_window
+    }
+
+    /// Returns whether a message of a handler at the client is waiting for credit.
+    #[inline]
+    pub(super) fn has_nested(&self) -> bool {
+        self.usage.has_nested
+    }
+
+    /// Records a request. Its `cost` must not exceed the one that the client counts.
+    #[inline]
+    pub(super) fn record_request(&mut self, cost: usize) {
+        // A client may start a batch with its last byte of credit. Only one of small requests costs much more than its size.
+        let batches = if cost < 16 * REQUEST_COST_BYTES {
+            12
+        } else {
+            2
+        };
+        self.is_overrun = self.expected < -((batches * MAX_BATCH_BYTES) as i64);
+        self.expected = self.expected.saturating_sub_unsigned(cost as u64);
+    }
+
+    pub(super) fn record_usage(&mut self, usage: Usage) {
+        let sent = usage.used.saturating_sub(self.usage.used);
+        self.sizer.record(sent.min(self.max_window as u64) as usize);
+        self.usage = usage;
+        self.charge();
+    }
+
+    /// Returns whether [`grant`](Self::grant) might return a limit.
+    #[inline]
+    pub(super) fn is_due(&self) -> bool {
+        self.limit_for(self.sizer.window().min(self.max_window))
+            .is_some()
+    }
+
+    /// Raises the limit if that is worth a message. The backlog holds `overflow` bytes beyond its own limits.
+    pub(super) fn grant(&mut self, overflow: usize) -> Option<Grant> {
+        let affordable = self.sizer.min_bytes() + self.reservation.budget().max_bytes();
+        let room = match overflow {
+            0 => self.max_window,
+            _ => self.max_overflow.saturating_sub(overflow),
+        };
+        let window = self.sizer.window().min(affordable).min(room);
+        self.granted = self.limit_for(window)?;
+        self.expected = self.expected.max(window as i64);
+        self.is_overrun = false;
+        self.charge();
+        Some(Grant(self.granted))
+    }
+
+    /// Returns the limit that gives the client `window`, if it is enough of an increase.
+    #[inline]
+    fn limit_for(&self, window: usize) -> Option<u64> {
+        let limit = self.usage.used.saturating_add(window as u64);
+        let increase = limit.saturating_sub(self.granted);
+        (window as u64 >= MIN_GRANT_BYTES && increase >= MIN_GRANT_BYTES).then_some(limit)
+    }
+
+    /// Takes back the credit of an idle client, so that it does not keep memory from others.
+    #[inline]
+    pub(super) fn poll_idle(&mut self, cx: &mut Context<'_>) -> Option<Grant> {
+        // A timer that has not elapsed was polled by this task before, and will wake it.
+        let expired = self.idle.take_if(|(timer, _)| timer.is_elapsed());
+        if self.idle.is_some() || self.reservation.bytes() == 0 {
+            return None;
+        }
+        if expired.is_some_and(|(_, used)| used == self.usage.used) {
+            self.sizer.reset();
+            self.granted = self.usage.used.saturating_add(self.uncharged());
+            self.expected = self.expected.min(self.uncharged() as i64);
+            self.charge();
+            return Some(Grant(self.granted));
+        }
+        let mut timer = Box::pin(sleep(IDLE_INTERVAL));
+        // Registers the waker.
+        let _ = timer.as_mut().poll(cx);
+        self.idle = Some((timer, self.usage.used));
+        None
+    }
+
+    /// Returns the credit that every stream may have. The client may have used one step more than it has reported.
+    fn uncharged(&self) -> u64 {
+        self.sizer.min_bytes() as u64 + REPORT_STEP_BYTES
+    }
+
+    fn charge(&mut self) {
+        let unused = self.granted.saturating_sub(self.usage.used);
+        let grown = unused.saturating_sub(self.uncharged());
+        self.reservation
+            .set(grown.min(self.max_window as u64) as usize);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::VecDeque;
+    use std::task::Waker;
+
+    use super::*;
+    use crate::wire::SendCredit;
+
+    const MAX_WINDOW: usize = 4 << 20;
+    const MAX_BACKLOG: usize = 1 << 20;
+    const MAX_COST: usize = 2 << 20;
+
+    enum Sent {
+        Request(usize),
+        Usage(Usage),
+    }
+
+    /// Both ends of a stream, the link between them, and the server's backlog.
+    struct Model {
+        client: SendCredit,
+        server: Grantor,
+        requests: VecDeque<Sent>,
+        grants: VecDeque<Grant>,
+        backlog: usize,
+    }
+
+    impl Model {
+        fn new() -> Self {
+            let mut client = SendCredit::default();
+            client.enable(0);
+            Self {
+                client,
+                server: Grantor::new(
+                    &Arc::new(MemoryBudget::new(128 << 20)),
+                    LinkInfo {
+                        window: MAX_WINDOW,
+                        is_long: true,
+                    },
+                    MAX_WINDOW,
+                ),
+                requests: VecDeque::new(),
+                grants: VecDeque::new(),
+                backlog: 0,
+            }
+        }
+
+        fn send(&mut self, cost: usize) {
+            if self.client.allows() {
+                self.client.spend(cost, 1, 0);
+                self.requests.push_back(Sent::Request(cost));
+            }
+            self.requests
+                .extend(self.client.take_usage().map(Sent::Usage));
+        }
+
+        fn read(&mut self) {
+            match self.requests.pop_front() {
+                Some(Sent::Request(cost)) => {
+                    self.server.record_request(cost);
+                    self.backlog += cost;
+                }
+                Some(Sent::Usage(usage)) => self.server.record_usage(usage),
+                None => {}
+            }
+            if self.server.is_due() {
+                let overflow = self.backlog.saturating_sub(MAX_BACKLOG);
+                self.grants.extend(self.server.grant(overflow));
+            }
+        }
+
+        fn receive_grant(&mut self) {
+            if let Some(grant) = self.grants.pop_front() {
+                self.client.grant(grant);
+            }
+            self.requests
+                .extend(self.client.take_usage().map(Sent::Usage));
+        }
+
+        fn settle(&mut self) {
+            self.read();
+            while !self.requests.is_empty() || !self.grants.is_empty() {
+                self.read();
+                self.receive_grant();
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn honest_client_is_always_read_bounded_and_never_starved() {
+        for seed in 0..200 {
+            let (mut rng, mut model) = (fastrand::Rng::with_seed(seed), Model::new());
+            let (max_cost, handles) = (MAX_COST >> rng.u8(..8), rng.u8(..4));
+            for _ in 0..2000 {
+                match rng.u8(..10 + handles) {
+                    0..4 => model.send(rng.usize(128..max_cost)),
+                    4..8 => model.read(),
+                    8..10 => model.receive_grant(),
+                    _ => model.backlog = model.backlog.saturating_sub(rng.usize(..max_cost)),
+                }
+                assert!(model.server.is_honoured(), "seed {seed}");
+                let max_backlog = MAX_BACKLOG + MAX_WINDOW + MAX_COST;
+                assert!(model.backlog <= max_backlog, "seed {seed}");
+            }
+            model.settle();
+            model.backlog = 0;
+            model.settle();
+            assert!(model.client.allows(), "seed {seed}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn lying_client_cannot_grow_the_backlog_without_bound() {
+        for seed in 0..200 {
+            let (mut rng, mut model) = (fastrand::Rng::with_seed(seed), Model::new());
+            let mut used = 0_u64;
+            for _ in 0..1000 {
+                if !model.server.is_honoured() {
+                    break;
+                }
+                used = rng
+                    .choice([used.saturating_add(1 << 30), 0, u64::MAX])
+                    .unwrap_or(0);
+                let has_nested = false;
+                model.requests.push_back(match rng.bool() {
+                    true => Sent::Usage(Usage { used, has_nested }),
+                    false => Sent::Request(rng.usize(..MAX_COST)),
+                });
+                model.read();
+            }
+            assert!(!model.server.is_honoured(), "seed {seed}");
+            let max_backlog = MAX_BACKLOG + MAX_WINDOW + 3 * MAX_COST;
+            assert!(model.backlog <= max_backlog, "seed {seed}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn idle_client_loses_its_grown_window_but_can_still_send() {
+        let mut model = Model::new();
+        model.send(MAX_COST);
+        model.settle();
+        let mut cx = Context::from_waker(Waker::noop());
+        assert_eq!(model.server.poll_idle(&mut cx), None);
+        assert!(model.server.reservation.bytes() > 0);
+        sleep(2 * IDLE_INTERVAL).await;
+        model.grants.extend(model.server.poll_idle(&mut cx));
+        model.settle();
+        assert_eq!(model.server.reservation.bytes(), 0);
+        assert!(model.client.allows());
+    }
+}

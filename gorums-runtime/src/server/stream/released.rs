@@ -1,0 +1,220 @@
+//! Tracks the handlers that have released their stream.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{self, Poll, Waker};
+
+use tonic::Status;
+
+use crate::server::handler::Context;
+use crate::server::limits::Orphans;
+use crate::util::Mutex;
+
+/// A stream's released handlers, each in its own task. They wake the stream only when it is waiting for them.
+#[derive(Default)]
+pub(super) struct ReleasedHandlers(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    /// The number of running handlers, modified only under the lock. A handler that failed to reply counts until the
+    /// stream has seen the failure, so that the stream cannot end with OK.
+    running: AtomicUsize,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The contexts of the handlers that are not cancelled yet.
+    contexts: BTreeMap<HandlerId, Context>,
+    next: u64,
+    /// The error that ends the stream, if a handler could not enqueue its reply.
+    failure: Option<Status>,
+    stream: Option<Waker>,
+    /// The stream is woken when fewer than this many handlers are running.
+    awaited: usize,
+}
+
+/// A call number and a unique sequence number. The client chooses call numbers, so they may repeat.
+type HandlerId = (u64, u64);
+
+/// Guard that counts a released handler as running.
+pub(super) struct ReleasedHandler {
+    shared: Arc<Shared>,
+    id: HandlerId,
+    /// The result of enqueueing the reply, once the handler has finished.
+    sent: Option<Result<(), Status>>,
+}
+
+impl ReleasedHandlers {
+    #[inline]
+    pub(super) fn len(&self) -> usize {
+        self.0.running.load(Ordering::Acquire)
+    }
+
+    /// Adds the handler of the call with this number.
+    pub(super) fn add(&self, number: u64, context: Context) -> ReleasedHandler {
+        let mut state = self.0.state.lock();
+        let id = (number, state.next);
+        state.next += 1;
+        state.contexts.insert(id, context);
+        self.0.running.fetch_add(1, Ordering::Release);
+        ReleasedHandler {
+            shared: Arc::clone(&self.0),
+            id,
+            sent: None,
+        }
+    }
+
+    /// Cancels the handlers of all calls with this number, and forgets them, so that repeated cancellations cost
+    /// nothing.
+    pub(super) fn cancel(&self, number: u64) {
+        let mut state = self.0.state.lock();
+        let ids: Vec<HandlerId> = state
+            .contexts
+            .range((number, 0)..=(number, u64::MAX))
+            .map(|(id, _)| *id)
+            .collect();
+        let contexts = ids.iter().filter_map(|id| state.contexts.remove(id));
+        let contexts: Vec<Context> = contexts.collect();
+        drop(state);
+        contexts.iter().for_each(Context::cancel);
+    }
+
+    /// Returns the number of handlers that are not cancelled and satisfy `predicate`.
+    pub(super) fn count(&self, predicate: impl Fn(&Context) -> bool) -> usize {
+        let state = self.0.state.lock();
+        state.contexts.values().filter(|it| predicate(it)).count()
+    }
+
+    /// Disconnects the contexts of all handlers.
+    pub(super) fn disconnect(&self, orphans: &Orphans, has_departed: bool) {
+        let contexts = std::mem::take(&mut self.0.state.lock().contexts);
+        for context in contexts.values() {
+            context.disconnect(orphans, has_departed);
+        }
+    }
+
+    /// Returns `Ready` when fewer than `max` handlers are running, or with an error when one could not enqueue its
+    /// reply. With a `max` of 0, it waits only for an error.
+    pub(super) fn poll_fewer(
+        &self,
+        max: usize,
+        cx: &task::Context<'_>,
+    ) -> Poll<Result<(), Status>> {
+        let mut state = self.0.state.lock();
+        if let Some(failure) = state.failure.take() {
+            self.0.running.fetch_sub(1, Ordering::Release);
+            return Poll::Ready(Err(failure));
+        }
+        if self.len() < max {
+            return Poll::Ready(Ok(()));
+        }
+        state.awaited = max;
+        match &mut state.stream {
+            Some(stream) => stream.clone_from(cx.waker()),
+            None => state.stream = Some(cx.waker().clone()),
+        }
+        Poll::Pending
+    }
+}
+
+impl ReleasedHandler {
+    /// Finishes the handler with the result of enqueueing its reply.
+    pub(super) fn end(mut self, sent: Result<(), Status>) {
+        self.sent = Some(sent);
+    }
+}
+
+impl Drop for ReleasedHandler {
+    fn drop(&mut self) {
+        let failure = match self.sent.take() {
+            Some(sent) => sent.err(),
+            None if std::thread::panicking() => {
+                Some(Status::internal("a handler's reply panicked"))
+            }
+            // The runtime is shutting down.
+            None => None,
+        };
+        let mut state = self.shared.state.lock();
+        let context = state.contexts.remove(&self.id);
+        // One failure is enough to end the stream.
+        let failure = failure.filter(|_| state.failure.is_none());
+        let is_awaited = match failure {
+            None => self.shared.running.fetch_sub(1, Ordering::Release) <= state.awaited,
+            Some(_) => {
+                state.failure = failure;
+                true
+            }
+        };
+        let stream = state.stream.take_if(|_| is_awaited);
+        drop(state);
+        // Dropped outside the lock, because request extensions may have user-defined destructors.
+        drop(context);
+        if let Some(stream) = stream {
+            stream.wake();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::Wake;
+
+    use tonic::{Code, Request};
+
+    use super::*;
+    use crate::observe::metrics::HandlerMeter;
+    use crate::server::handler::UNKNOWN;
+
+    /// Counts how often a task is woken.
+    #[derive(Default)]
+    struct Woken(AtomicUsize);
+
+    impl Wake for Woken {
+        fn wake(self: Arc<Self>) {
+            self.0.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    impl Woken {
+        fn count(&self) -> usize {
+            self.0.load(Ordering::Relaxed)
+        }
+    }
+
+    fn add(handlers: &ReleasedHandlers, number: u64) -> ReleasedHandler {
+        let request = Request::new(());
+        let (context, ()) = Context::of(&UNKNOWN, request, None, None, &HandlerMeter::default());
+        handlers.add(number, context)
+    }
+
+    #[test]
+    fn stream_is_woken_only_below_awaited_handler_count() {
+        let (handlers, woken) = (ReleasedHandlers::default(), Arc::<Woken>::default());
+        let waker = Waker::from(Arc::clone(&woken));
+        let cx = task::Context::from_waker(&waker);
+        let [first, second, third, _fourth] = [1, 2, 3, 4].map(|number| add(&handlers, number));
+        assert!(handlers.poll_fewer(0, &cx).is_pending());
+        first.end(Ok(()));
+        assert_eq!((handlers.len(), woken.count()), (3, 0));
+        assert!(handlers.poll_fewer(2, &cx).is_pending());
+        second.end(Ok(()));
+        assert_eq!((handlers.len(), woken.count()), (2, 0));
+        third.end(Ok(()));
+        assert_eq!((handlers.len(), woken.count()), (1, 1));
+        assert!(matches!(handlers.poll_fewer(2, &cx), Poll::Ready(Ok(()))));
+    }
+
+    #[test]
+    fn failed_handler_counts_until_stream_sees_the_failure() {
+        let handlers = ReleasedHandlers::default();
+        add(&handlers, 1).end(Err(Status::resource_exhausted("no room")));
+        assert_eq!(handlers.len(), 1);
+        let seen = handlers.poll_fewer(0, &task::Context::from_waker(Waker::noop()));
+        let Poll::Ready(Err(status)) = seen else {
+            panic!("the stream has to end: {seen:?}");
+        };
+        assert_eq!(status.code(), Code::ResourceExhausted);
+    }
+}

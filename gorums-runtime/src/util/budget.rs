@@ -1,0 +1,401 @@
+//! Limits on the bytes that a server holds for its peers.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::task::{Context, Poll, ready};
+
+use tokio::sync::Notify;
+use tokio_util::sync::ReusableBoxFuture;
+
+const DEFAULT_MEMORY_BYTES: usize = 1 << 30;
+const MIN_MEMORY_BYTES: usize = 1 << 20;
+
+/// The bytes below which an account is never full, so that its owner can always make progress.
+const MIN_SHARE_BYTES: usize = 256 * 1024;
+
+/// The change in size that [`Reservation::set_coarse`] ignores.
+const COARSE_STEP_BYTES: usize = 64 * 1024;
+
+/// The memory that all peers of a server share.
+///
+/// It is divided by dynamic thresholds, like the buffer of a network switch: an account may hold a fraction of the memory
+/// that is still *free*. One peer can thus use much of the budget, but some is always left for the next.
+#[derive(Debug)]
+pub(crate) struct MemoryBudget {
+    limit: usize,
+    used: AtomicUsize,
+    /// The part of `used` that is promised to senders, and not yet received.
+    windows: AtomicUsize,
+    /// Notified whenever usage has fallen by another 256th of the limit.
+    freed: Notify,
+}
+
+/// The kind of data that an account holds.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Purpose {
+    /// Requests leave an eighth of the budget to replies, because handling them must not fail for lack of memory.
+    Requests,
+    Replies,
+    /// The growth of a window. Short links gain little from it, so they leave most of the room to long ones.
+    Window {
+        is_long: bool,
+    },
+}
+
+impl MemoryBudget {
+    pub(crate) fn new(limit: usize) -> Self {
+        Self {
+            limit: limit.max(MIN_MEMORY_BYTES),
+            used: AtomicUsize::new(0),
+            windows: AtomicUsize::new(0),
+            freed: Notify::new(),
+        }
+    }
+
+    pub(crate) fn limit(&self) -> usize {
+        self.limit
+    }
+
+    /// Returns an account that only this budget limits.
+    pub(crate) fn account(self: &Arc<Self>, purpose: Purpose) -> Arc<ByteBudget> {
+        Arc::new(ByteBudget::new(usize::MAX, 1).within(self, purpose))
+    }
+
+    /// Returns the size of a window that has not grown. It is not charged.
+    pub(crate) fn base_window(&self) -> usize {
+        (self.limit / 512).clamp(128 * 1024, 1024 * 1024)
+    }
+
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.free() == 0
+    }
+
+    fn free(&self) -> usize {
+        self.limit.saturating_sub(self.used.load(SeqCst))
+    }
+
+    /// Returns the size at which an account is full.
+    fn threshold(&self, purpose: Purpose) -> usize {
+        let for_requests = self.free().saturating_sub(self.limit / 8) / 2;
+        match purpose {
+            Purpose::Requests => for_requests.max(MIN_SHARE_BYTES),
+            Purpose::Replies => (self.free() / 2).max(MIN_SHARE_BYTES),
+            Purpose::Window { is_long } => {
+                let max = self.limit / if is_long { 4 } else { 16 };
+                for_requests.min(max.saturating_sub(self.windows.load(Relaxed)))
+            }
+        }
+    }
+
+    /// Returns the size of a reply queue at which further replies are dropped. It is far above the threshold, because
+    /// handlers that have started cannot be slowed down.
+    fn max_queued_replies(&self) -> usize {
+        let min = (self.limit / 64).max(4 * MIN_SHARE_BYTES);
+        self.free().saturating_mul(2).max(min)
+    }
+
+    fn add(&self, purpose: Purpose, bytes: usize) {
+        if let Purpose::Window { .. } = purpose {
+            self.windows.fetch_add(bytes, Relaxed);
+        }
+        self.used.fetch_add(bytes, SeqCst);
+    }
+
+    fn subtract(&self, purpose: Purpose, bytes: usize) {
+        if let Purpose::Window { .. } = purpose {
+            self.windows.fetch_sub(bytes, Relaxed);
+        }
+        let (before, step) = (self.used.fetch_sub(bytes, SeqCst), self.limit / 256);
+        if before / step != (before - bytes) / step {
+            self.freed.notify_waiters();
+        }
+    }
+}
+
+impl Default for MemoryBudget {
+    fn default() -> Self {
+        Self::new(DEFAULT_MEMORY_BYTES)
+    }
+}
+
+/// An account of the bytes held for one stream, connection or IP address.
+#[derive(Debug)]
+pub(crate) struct ByteBudget {
+    limit: usize,
+    /// The bytes that an empty stream may queue even if the limit is reached.
+    share: usize,
+    memory: Option<(Arc<MemoryBudget>, Purpose)>,
+    bytes: AtomicUsize,
+    is_awaited: AtomicBool,
+    freed: Notify,
+}
+
+impl ByteBudget {
+    /// Creates a budget of `limit` bytes, shared by up to `streams` streams.
+    pub(crate) fn new(limit: usize, streams: usize) -> Self {
+        Self {
+            limit,
+            share: limit / streams.max(1),
+            memory: None,
+            bytes: AtomicUsize::new(0),
+            is_awaited: AtomicBool::new(false),
+            freed: Notify::new(),
+        }
+    }
+
+    /// Charges the bytes to `memory` too, which may then lower the limit.
+    pub(crate) fn within(mut self, memory: &Arc<MemoryBudget>, purpose: Purpose) -> Self {
+        self.memory = Some((Arc::clone(memory), purpose));
+        self
+    }
+
+    /// Returns the bytes in use.
+    #[inline]
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes.load(SeqCst)
+    }
+
+    /// Returns the current limit.
+    pub(crate) fn max_bytes(&self) -> usize {
+        match &self.memory {
+            Some((memory, purpose)) => memory.threshold(*purpose).min(self.limit),
+            None => self.limit,
+        }
+    }
+
+    #[inline]
+    pub(crate) fn is_full(&self) -> bool {
+        let bytes = self.bytes();
+        bytes >= self.limit || (bytes >= MIN_SHARE_BYTES && bytes >= self.max_bytes())
+    }
+
+    /// Returns whether a reply of `bytes` may be queued. `queued` is the size of its stream's queue, if it has one.
+    pub(crate) fn has_capacity(&self, bytes: usize, queued: Option<usize>) -> bool {
+        let waiting = self.bytes();
+        let fits = waiting.saturating_add(bytes) <= self.limit;
+        let has_memory = (self.memory.as_ref())
+            .is_none_or(|(memory, _)| queued.unwrap_or(waiting) < memory.max_queued_replies());
+        has_memory && (fits || waiting == 0 || (queued == Some(0) && bytes <= self.share))
+    }
+
+    fn add(&self, bytes: usize) {
+        self.bytes.fetch_add(bytes, SeqCst);
+        if let Some((memory, purpose)) = &self.memory {
+            memory.add(*purpose, bytes);
+        }
+    }
+
+    fn subtract(&self, bytes: usize) {
+        self.bytes.fetch_sub(bytes, SeqCst);
+        if let Some((memory, purpose)) = &self.memory {
+            memory.subtract(*purpose, bytes);
+        }
+        if self.is_awaited.load(SeqCst) && self.is_awaited.swap(false, SeqCst) {
+            self.freed.notify_waiters();
+        }
+    }
+
+    /// Waits until the budget is not full. Cancelling the future deregisters its waker.
+    pub(crate) async fn wait_for_capacity(&self) {
+        if self.is_full() {
+            self.wait_until(|| !self.is_full()).await;
+        }
+    }
+
+    /// Waits until `condition` holds, and checks it whenever bytes have been freed.
+    pub(crate) async fn wait_until(&self, mut condition: impl FnMut() -> bool) {
+        loop {
+            // Register before the check, so that no notification is missed.
+            let own = self.freed.notified();
+            let shared = self.memory.as_ref().map(|(it, _)| it.freed.notified());
+            self.is_awaited.store(true, SeqCst);
+            if condition() {
+                return;
+            }
+            match shared {
+                Some(shared) => tokio::select! {
+                    biased;
+                    () = own => {}
+                    () = shared => {}
+                },
+                None => own.await,
+            }
+        }
+    }
+}
+
+/// The state of [`ByteBudget::wait_for_capacity`], for poll functions.
+#[derive(Debug, Default)]
+pub(crate) struct CapacityWait(Option<ReusableBoxFuture<'static, ()>>);
+
+impl CapacityWait {
+    /// Polls for capacity in `budget`, which must be the same at each call.
+    pub(crate) fn poll(&mut self, budget: &Arc<ByteBudget>, cx: &mut Context<'_>) -> Poll<()> {
+        if budget.is_full() {
+            let wait = self.0.get_or_insert_with(|| {
+                let budget = Arc::clone(budget);
+                ReusableBoxFuture::new(async move { budget.wait_for_capacity().await })
+            });
+            ready!(wait.poll(cx));
+        }
+        self.0 = None;
+        Poll::Ready(())
+    }
+}
+
+/// Bytes charged to a budget until this value is dropped.
+#[derive(Debug)]
+pub(crate) struct Reservation {
+    budget: Arc<ByteBudget>,
+    bytes: usize,
+}
+
+impl Reservation {
+    pub(crate) fn new(budget: &Arc<ByteBudget>, bytes: usize) -> Self {
+        let mut reservation = Self {
+            budget: Arc::clone(budget),
+            bytes: 0,
+        };
+        reservation.set(bytes);
+        reservation
+    }
+
+    pub(crate) fn budget(&self) -> &Arc<ByteBudget> {
+        &self.budget
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Resizes the reservation, even if that exceeds the budget.
+    #[inline]
+    pub(crate) fn set(&mut self, bytes: usize) {
+        let before = std::mem::replace(&mut self.bytes, bytes);
+        match bytes.checked_sub(before) {
+            Some(0) => {}
+            Some(more) => self.budget.add(more),
+            None => self.budget.subtract(before - bytes),
+        }
+    }
+
+    /// Resizes the reservation only in large steps, or to zero, which spares small messages the shared counters.
+    #[inline]
+    pub(crate) fn set_coarse(&mut self, bytes: usize) {
+        if bytes == 0 || bytes.abs_diff(self.bytes) >= COARSE_STEP_BYTES {
+            self.set(bytes);
+        }
+    }
+
+    /// Returns whether the budget is exhausted.
+    #[inline]
+    pub(crate) fn is_full(&self) -> bool {
+        self.budget.is_full()
+    }
+}
+
+/// An empty reservation in an unlimited budget.
+impl Default for Reservation {
+    fn default() -> Self {
+        Self::new(&Arc::new(ByteBudget::new(usize::MAX, 1)), 0)
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.set(0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::{Wake, Waker};
+
+    use futures::FutureExt;
+
+    use super::*;
+
+    const MIB: usize = 1 << 20;
+
+    #[test]
+    fn empty_stream_always_gets_its_share() {
+        let budget = ByteBudget::new(100, 10);
+        assert!(budget.has_capacity(1000, None), "nothing waits anywhere");
+        budget.add(95);
+        assert!(budget.has_capacity(5, None) && !budget.has_capacity(6, Some(1)));
+        assert!(budget.has_capacity(10, Some(0)) && !budget.has_capacity(11, Some(0)));
+    }
+
+    #[test]
+    fn greedy_accounts_stay_within_the_budget_and_each_gets_its_share() {
+        let purposes = [
+            Purpose::Requests,
+            Purpose::Replies,
+            Purpose::Window { is_long: true },
+            Purpose::Window { is_long: false },
+        ];
+        for seed in 0..50 {
+            let mut rng = fastrand::Rng::with_seed(seed);
+            let memory = Arc::new(MemoryBudget::new(128 * MIB));
+            let mut accounts: Vec<_> = (0..rng.usize(1..40))
+                .map(|_| Reservation::new(&memory.account(purposes[rng.usize(..4)]), 0))
+                .collect();
+            let max_used = 128 * MIB + accounts.len() * 2 * MIN_SHARE_BYTES;
+            for _ in 0..200 {
+                let index = rng.usize(..accounts.len());
+                let account = &mut accounts[index];
+                if rng.u8(..8) == 0 {
+                    account.set(0);
+                    assert!(!account.is_full(), "seed {seed}");
+                }
+                while account.bytes() < account.budget().max_bytes() {
+                    account.set(account.bytes() + rng.usize(1..=MIN_SHARE_BYTES));
+                }
+                assert!(memory.used.load(SeqCst) <= max_used, "seed {seed}");
+            }
+            drop(accounts);
+            assert_eq!(memory.free(), 128 * MIB);
+            assert_eq!(memory.windows.load(SeqCst), 0);
+        }
+    }
+
+    #[derive(Default)]
+    struct Task(AtomicBool);
+
+    impl Wake for Task {
+        fn wake(self: Arc<Self>) {
+            self.0.store(true, SeqCst);
+        }
+    }
+
+    #[test]
+    fn waiter_wakes_when_its_own_or_another_account_frees_bytes() {
+        for freed in 0..2 {
+            let memory = Arc::new(MemoryBudget::new(128 * MIB));
+            let mut accounts = [10 * MIB, 100 * MIB]
+                .map(|bytes| Reservation::new(&memory.account(Purpose::Requests), bytes));
+            let (budget, task) = (Arc::clone(accounts[0].budget()), Arc::<Task>::default());
+            let waker = Waker::from(Arc::clone(&task));
+            let (mut wait, mut cx) = (CapacityWait::default(), Context::from_waker(&waker));
+            assert!(wait.poll(&budget, &mut cx).is_pending());
+            accounts[freed].set(0);
+            assert!(task.0.load(SeqCst));
+            assert!(wait.poll(&budget, &mut cx).is_ready());
+        }
+    }
+
+    #[test]
+    fn cancelled_waiter_is_deregistered() {
+        let (budget, task) = (ByteBudget::new(100, 10), Arc::<Task>::default());
+        budget.add(100);
+        let waker = Waker::from(Arc::clone(&task));
+        let mut wait = Box::pin(budget.wait_for_capacity());
+        assert!(
+            wait.poll_unpin(&mut Context::from_waker(&waker))
+                .is_pending()
+        );
+        drop((wait, waker));
+        assert_eq!(Arc::strong_count(&task), 1);
+    }
+}

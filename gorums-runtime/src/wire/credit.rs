@@ -1,0 +1,152 @@
+//! Credit: a caller sends no more requests than the other end has room for, so that end can always keep reading.
+//!
+//! The caller reports the total cost of the requests that it has sent, and the other end answers with a limit on that
+//! total. Both numbers are cumulative, so only the latest of each matters.
+
+use super::buffer::GrpcFrame;
+use super::decode::StreamMessage;
+use super::encode::MessageHeader;
+use super::headers::CREDIT;
+use crate::util::parse_decimal;
+
+/// The cost of a request in addition to its size. It stands for the request's entry in a queue.
+pub(crate) const REQUEST_COST_BYTES: usize = 128;
+
+/// The limit before the first grant.
+pub(crate) const INITIAL_CREDIT_BYTES: u64 = 1024 * 1024;
+
+/// The cost after which a caller reports its usage.
+pub(crate) const REPORT_STEP_BYTES: u64 = 256 * 1024;
+
+const NESTED_SUFFIX: &str = " nested";
+
+/// A caller's report.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Usage {
+    /// The total cost of the requests before this report.
+    pub(crate) used: u64,
+    /// Whether a message of one of the caller's handlers is waiting for credit.
+    pub(crate) has_nested: bool,
+}
+
+impl Usage {
+    fn encode(self, direction: u64) -> Option<GrpcFrame> {
+        let suffix = if self.has_nested { NESTED_SUFFIX } else { "" };
+        encode(direction, &format!("{}{suffix}", self.used))
+    }
+
+    pub(crate) fn decode(message: &StreamMessage<'_>) -> Option<Self> {
+        let value = value(message)?;
+        let nested = value.strip_suffix(NESTED_SUFFIX);
+        Some(Self {
+            used: parse_decimal(nested.unwrap_or(value))?,
+            has_nested: nested.is_some(),
+        })
+    }
+}
+
+/// The answer to a [`Usage`]: the total cost from which the caller must wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Grant(pub(crate) u64);
+
+impl Grant {
+    /// Encodes the grant. `direction` is the call number bit of the calls that it covers.
+    pub(crate) fn encode(self, direction: u64) -> Option<GrpcFrame> {
+        encode(direction, &self.0.to_string())
+    }
+
+    pub(crate) fn decode(message: &StreamMessage<'_>) -> Option<Self> {
+        parse_decimal(value(message)?).map(Self)
+    }
+}
+
+fn encode(direction: u64, value: &str) -> Option<GrpcFrame> {
+    let header = MessageHeader {
+        number: direction,
+        entry: Some((CREDIT, value)),
+        ..MessageHeader::default()
+    };
+    // Encoding fails only for oversized messages.
+    header.encode_empty().ok()
+}
+
+fn value<'a>(message: &'a StreamMessage<'_>) -> Option<&'a str> {
+    let is_control = message.method().is_empty();
+    is_control.then(|| message.entries().value_of(CREDIT))?
+}
+
+/// The credit of one stream, at the caller.
+#[derive(Debug, Default)]
+pub(crate) struct SendCredit {
+    /// `None` unless the other end has announced that it grants credit.
+    limit: Option<u64>,
+    /// The call number bit of the stream's calls.
+    direction: u64,
+    used: u64,
+    reported: Usage,
+    /// The number of unsent messages up to the last one that a handler sent. It may be too high after a cancellation.
+    until_nested: usize,
+}
+
+impl SendCredit {
+    /// Starts to wait for grants. Requests that were sent before count too.
+    pub(crate) fn enable(&mut self, direction: u64) {
+        self.direction = direction;
+        self.limit = Some(INITIAL_CREDIT_BYTES);
+    }
+
+    /// Starts over for the next stream, which takes over the unsent messages.
+    pub(crate) fn reset(&mut self) {
+        *self = Self {
+            until_nested: self.until_nested,
+            ..Self::default()
+        };
+    }
+
+    /// Replaces the limit. It falls when the other end takes back unused credit.
+    pub(crate) fn grant(&mut self, Grant(limit): Grant) {
+        self.limit = self.limit.and(Some(limit));
+    }
+
+    /// Returns whether another batch may be sent. That batch may exceed the limit, so that any message can be sent.
+    #[inline]
+    pub(crate) fn allows(&self) -> bool {
+        self.limit.is_none_or(|limit| self.used < limit)
+    }
+
+    /// Records that the last of the `unsent` messages comes from a handler.
+    pub(crate) fn add_nested(&mut self, unsent: usize) {
+        self.until_nested = unsent;
+    }
+
+    /// Records that a batch of this `cost` has taken `messages` from the queue, and left `unsent` ones.
+    #[inline]
+    pub(crate) fn spend(&mut self, cost: usize, messages: usize, unsent: usize) {
+        self.used += cost as u64;
+        self.until_nested = self.until_nested.saturating_sub(messages).min(unsent);
+    }
+
+    /// Returns an encoded report if one is due. It must be sent before any further request.
+    #[inline]
+    pub(crate) fn report(&mut self) -> Option<GrpcFrame> {
+        self.take_usage()?.encode(self.direction)
+    }
+
+    /// Returns the usage if a report is due.
+    #[inline]
+    pub(crate) fn take_usage(&mut self) -> Option<Usage> {
+        self.limit?;
+        let is_blocked = !self.allows();
+        let usage = Usage {
+            used: self.used,
+            has_nested: self.until_nested > 0 && (is_blocked || self.reported.has_nested),
+        };
+        let is_due = usage.used - self.reported.used >= REPORT_STEP_BYTES
+            || usage.has_nested != self.reported.has_nested
+            || (is_blocked && usage != self.reported);
+        is_due.then(|| {
+            self.reported = usage;
+            usage
+        })
+    }
+}

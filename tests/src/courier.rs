@@ -1,0 +1,182 @@
+//! A server of the courier service behind simulated links.
+
+use std::future::{pending, ready};
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use futures::StreamExt;
+use gorums_runtime::server::Router;
+use gorums_runtime::testing::{Link, Socket};
+use gorums_runtime::{Context, Manager, ManagerBuilder, Server};
+use tokio::sync::{Mutex, mpsc};
+use tokio::time::sleep;
+use tokio_stream::wrappers::UnboundedReceiverStream;
+use tokio_util::task::AbortOnDropHandle;
+use tonic::{Status, Streaming};
+
+use crate::generated::courier::courier_gorums::{
+    CourierNode, CourierReplica, CourierReplicaServer,
+};
+use crate::generated::courier::{Parcel, Task};
+use crate::replica::Gate;
+
+/// One mebibyte.
+pub const MIB: usize = 1024 * 1024;
+
+/// Returns a request with `bytes` of data.
+pub fn parcel(task: Task, bytes: usize) -> Parcel {
+    Parcel {
+        task: task.into(),
+        data: vec![7; bytes],
+        reply_bytes: 0,
+    }
+}
+
+/// A replica that counts its handlers. Clones share the counts.
+#[derive(Clone, Debug)]
+pub struct Courier {
+    /// Blocks the handlers that wait until it is opened.
+    pub gate: Gate,
+    started: Arc<AtomicUsize>,
+    ended: Arc<AtomicUsize>,
+    uploading: Arc<Mutex<()>>,
+}
+
+impl Default for Courier {
+    fn default() -> Self {
+        Self {
+            gate: Gate::closed(),
+            started: Arc::default(),
+            ended: Arc::default(),
+            uploading: Arc::default(),
+        }
+    }
+}
+
+impl Courier {
+    /// Returns a router that serves this replica.
+    pub fn router(&self) -> Router {
+        CourierReplicaServer::new(self.clone()).into()
+    }
+
+    /// Returns the number of handlers that have started.
+    pub fn started(&self) -> usize {
+        self.started.load(Ordering::Relaxed)
+    }
+
+    /// Waits until `handlers` have succeeded.
+    ///
+    /// # Panics
+    ///
+    /// If none ends for a minute.
+    pub async fn until_ended(&self, handlers: usize) {
+        let (mut seen, mut idle) = (0, 0);
+        while seen < handlers {
+            sleep(Duration::from_millis(100)).await;
+            let before = std::mem::replace(&mut seen, self.ended.load(Ordering::Relaxed));
+            idle = if before == seen { idle + 1 } else { 0 };
+            assert!(idle < 600, "only {seen} of {handlers} handlers have ended");
+        }
+    }
+}
+
+impl CourierReplica for Courier {
+    async fn call(&self, ctx: &Context, request: Parcel) -> Result<Parcel, Status> {
+        self.started.fetch_add(1, Ordering::Relaxed);
+        if matches!(request.task(), Task::Release | Task::Forward | Task::Work) {
+            ctx.release();
+        }
+        let call = |node| CourierNode::new(node).call(Parcel::default());
+        match request.task() {
+            Task::Answer => {}
+            Task::Wait | Task::Release => self.gate.pass().await,
+            Task::Poll => ctx.cancelled().await,
+            Task::Work => sleep(Duration::from_millis(10)).await,
+            Task::CallBack => drop(call(ctx.caller().expect("it serves").clone()).await?),
+            Task::Forward => {
+                let members = ctx.configuration().expect("a member");
+                let other = members.node(ctx.peer().expect("a member"));
+                call(other.expect("a member").clone()).await?;
+            }
+        }
+        self.ended.fetch_add(1, Ordering::Relaxed);
+        Ok(parcel(Task::Answer, request.reply_bytes as usize))
+    }
+
+    async fn post(&self, ctx: &Context, request: Parcel) {
+        // A failure shows in the count of handlers.
+        let _ = self.call(ctx, request).await;
+    }
+
+    async fn upload(&self, _: &Context, mut requests: Streaming<Parcel>) -> Result<Parcel, Status> {
+        self.gate.pass().await;
+        let (_turn, mut reply) = (self.uploading.lock().await, Parcel::default());
+        while requests.message().await?.is_some() {
+            reply.reply_bytes += 1;
+        }
+        Ok(reply)
+    }
+}
+
+/// A running server. All its clients have one IP address.
+#[derive(Clone, Debug)]
+pub struct Host {
+    link: Link,
+    accept: mpsc::UnboundedSender<Socket>,
+    last_port: Arc<AtomicU16>,
+    _server: Arc<AbortOnDropHandle<()>>,
+}
+
+impl Host {
+    /// Starts `server` behind a link with a round trip of 2 ms.
+    pub fn start(server: Server) -> Self {
+        Self::behind(Link::new().with_delay(Duration::from_millis(1)), server)
+    }
+
+    /// Starts `server` behind `link`.
+    pub fn behind(link: Link, server: Server) -> Self {
+        Self::with(link, |incoming| async {
+            let serving = server.serve_connections(incoming.map(io::Result::Ok), pending());
+            serving.await.expect("it serves");
+        })
+    }
+
+    /// Starts the server that `serve` runs, behind `link`.
+    pub fn with<F: Future<Output = ()> + Send + 'static>(
+        link: Link,
+        serve: impl FnOnce(UnboundedReceiverStream<Socket>) -> F,
+    ) -> Self {
+        let (accept, incoming) = mpsc::unbounded_channel();
+        let server = tokio::spawn(serve(UnboundedReceiverStream::new(incoming)));
+        Self {
+            link,
+            accept,
+            last_port: Arc::default(),
+            _server: Arc::new(AbortOnDropHandle::new(server)),
+        }
+    }
+
+    /// Opens a connection.
+    pub fn connect(&self) -> Socket {
+        let (client, server) = self.link.connect();
+        let port = self.last_port.fetch_add(1, Ordering::Relaxed);
+        let server = server.with_peer_address(([10, 0, 0, 2], port).into());
+        self.accept.send(server).expect("the server runs");
+        client
+    }
+
+    /// Returns a new client of the server, with the options that `configure` sets.
+    pub async fn client(
+        &self,
+        configure: impl FnOnce(ManagerBuilder) -> ManagerBuilder,
+    ) -> (Manager, CourierNode) {
+        let host = self.clone();
+        let builder = Manager::builder().address("10.0.0.1:4000");
+        let builder = builder.connector(move |_| ready(io::Result::Ok(host.connect())));
+        let manager = configure(builder).connect().await.expect("the server runs");
+        let node = CourierNode::new(manager.nodes().next().expect("a node"));
+        (manager, node)
+    }
+}

@@ -1,0 +1,145 @@
+//! At the memory budget, senders wait and nothing fails.
+
+use futures::future::try_join_all;
+use futures::stream;
+use gorums_runtime::testing::Link;
+use gorums_runtime::{ManagerBuilder, Server, Transport};
+use tests::courier::{Courier, Host, MIB, parcel};
+use tests::generated::courier::courier_client::CourierClient;
+use tests::generated::courier::{Parcel, Task};
+use tests::{on_both, soon};
+use tokio::time::sleep;
+
+use crate::SECOND;
+
+const BUDGET: usize = 16 * MIB;
+
+/// Clients with credit, without credit, and over plain gRPC.
+const CLIENTS: [fn(ManagerBuilder) -> ManagerBuilder; 3] = [
+    |it| it,
+    ManagerBuilder::legacy_protocol,
+    |it| it.transport(Transport::Grpc),
+];
+
+#[tokio::test(start_paused = true)]
+async fn bursts_far_beyond_the_budget_succeed() {
+    for seed in 0..24 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let courier = Courier::default();
+        let mut server = Server::new(courier.router()).memory_budget(BUDGET);
+        match rng.u8(..4) {
+            0 => server = server.window_size(64 << rng.u8(10..16)),
+            1 => server = server.configure(|it| it.http2_adaptive_window(Some(true))),
+            _ => {}
+        }
+        let link = Link::new().with_delay(SECOND / 1000 * rng.u32(..20));
+        let host = Host::behind(link.with_random_splits(seed), server);
+        let mut clients = Vec::new();
+        for _ in 0..rng.u8(1..4) {
+            clients.push(host.client(CLIENTS[rng.usize(..3)]).await);
+        }
+        // The later bursts start while the connections are throttled, and after that has ended.
+        for pause in [0, 5, 0] {
+            let tasks = [Task::Answer, Task::Wait, Task::Release, Task::Work];
+            let calls = (0..60).map(|_| {
+                let (_, node) = &clients[rng.usize(..clients.len())];
+                let max_bytes = 2 * MIB >> rng.choice([0, 0, 4, 12]).unwrap_or(0);
+                node.call(parcel(tasks[rng.usize(..4)], rng.usize(..max_bytes)))
+                    .start()
+            });
+            let calls = Vec::from_iter(calls);
+            sleep(SECOND).await;
+            courier.gate.open();
+            let replies = soon(format!("seed {seed}"), try_join_all(calls)).await;
+            replies.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+            sleep(pause * SECOND).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn handlers_that_block_hold_only_a_share_of_the_budget() {
+    for client in CLIENTS {
+        let courier = Courier::default();
+        let host = Host::start(Server::new(courier.router()).memory_budget(BUDGET));
+        let (_manager, node) = host.client(client).await;
+        let calls = (0..100).map(|_| node.call(parcel(Task::Release, MIB / 2)).start());
+        let calls = Vec::from_iter(calls);
+        sleep(20 * SECOND).await;
+        assert!(
+            (2..20).contains(&courier.started()),
+            "{}",
+            courier.started()
+        );
+        courier.gate.open();
+        soon("the calls", try_join_all(calls))
+            .await
+            .expect("none fails");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn upload_that_is_read_passes_those_that_fill_its_connection() {
+    const PARCELS: u32 = 16;
+    let courier = Courier::default();
+    let host = Host::start(Server::new(courier.router()).memory_budget(BUDGET));
+    let (manager, _) = host.client(|it| it).await;
+    let node = manager.nodes().next().expect("a node");
+    let uploads = (0..30).map(|_| {
+        let mut client = CourierClient::new(node.channel());
+        let parcels = (0..PARCELS).map(|_| parcel(Task::Answer, MIB / 4));
+        tokio::spawn(async move { client.upload(stream::iter(parcels)).await })
+    });
+    let uploads = Vec::from_iter(uploads);
+    sleep(5 * SECOND).await;
+    courier.gate.open();
+    for upload in uploads {
+        let reply = soon("an upload", upload).await.expect("no panic");
+        assert_eq!(reply.expect("it succeeds").get_ref().reply_bytes, PARCELS);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn cancelled_calls_return_their_memory() {
+    on_both(async |transport| {
+        let courier = Courier::default();
+        let host = Host::start(Server::new(courier.router()).memory_budget(BUDGET));
+        let (_manager, node) = host.client(|it| it.transport(transport)).await;
+        for _ in 0..3 {
+            let calls = (0..50).map(|_| node.call(parcel(Task::Poll, MIB / 2)).start());
+            let calls = Vec::from_iter(calls);
+            sleep(SECOND).await;
+            drop(calls);
+        }
+        sleep(20 * SECOND).await;
+        let before = courier.started();
+        let calls = (0..6).map(|_| node.call(parcel(Task::Release, MIB / 2)).start());
+        let _calls = Vec::from_iter(calls);
+        sleep(SECOND).await;
+        assert_eq!(courier.started() - before, 6);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn ordered_handlers_wait_for_room_for_their_replies() {
+    let link = Link::new().with_rate(100_000_000);
+    let host = Host::behind(
+        link,
+        Server::new(Courier::default().router()).memory_budget(BUDGET),
+    );
+    let mut calls = Vec::new();
+    let mut managers = Vec::new();
+    for _ in 0..8 {
+        let (manager, node) = host.client(|it| it).await;
+        let request = Parcel {
+            reply_bytes: 2 * MIB as u32,
+            ..Parcel::default()
+        };
+        calls.extend((0..8).map(|_| node.call(request.clone()).start()));
+        managers.push(manager);
+    }
+    soon("the replies", try_join_all(calls))
+        .await
+        .expect("none fails");
+}

@@ -1,0 +1,140 @@
+//! Clients that write HTTP/2 by hand, and do what h2 never does.
+
+use gorums_runtime::Server;
+use gorums_runtime::testing::{Link, Socket};
+use prost::Message;
+use tests::courier::{Courier, Host, MIB, parcel};
+use tests::generated::courier::Task;
+use tests::soon;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::sleep;
+
+use crate::SECOND;
+
+const DATA: u8 = 0;
+const HEADERS: u8 = 1;
+const SETTINGS: u8 = 4;
+const CONTINUATION: u8 = 9;
+const ACK: u8 = 1;
+const END_STREAM: u8 = 1;
+const END_HEADERS: u8 = 4;
+const PADDED: u8 = 8;
+
+fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
+    let len = u32::try_from(payload.len()).expect("it fits").to_be_bytes();
+    [&len[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
+}
+
+fn padded(payload: &[u8]) -> Vec<u8> {
+    [&[20], payload, &[0; 20]].concat()
+}
+
+/// Returns the HPACK block of a call to `method`.
+fn header_block(method: &str) -> Vec<u8> {
+    let path = format!("/courier.Courier/{method}");
+    let fields = [
+        (":method", "POST"),
+        (":scheme", "http"),
+        (":path", &path),
+        ("gorums-h2-stream", "1"),
+    ];
+    let literal = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
+    let fields = fields.map(|(name, value)| [vec![0], literal(name), literal(value)].concat());
+    fields.concat()
+}
+
+async fn connect(host: &Host) -> Socket {
+    let mut socket = host.connect();
+    let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
+    let opening = [
+        preface,
+        frame(SETTINGS, 0, 0, &[]),
+        frame(SETTINGS, ACK, 0, &[]),
+    ];
+    socket
+        .write_all(&opening.concat())
+        .await
+        .expect("it is open");
+    sleep(SECOND).await;
+    socket
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_arrive_however_their_frames_are_padded_and_split() {
+    const CALLS: usize = 8;
+    for seed in 0..50 {
+        let (mut rng, courier) = (fastrand::Rng::with_seed(seed), Courier::default());
+        let link = Link::new().with_random_splits(seed);
+        let host = Host::behind(link, Server::new(courier.router()));
+        let mut socket = connect(&host).await;
+        for stream in (1..).step_by(2).take(CALLS) {
+            let block = header_block("Call");
+            let (first, second) = block.split_at(rng.usize(..block.len()));
+            let headers = match rng.u8(..3) {
+                0 => frame(HEADERS, END_HEADERS, stream, &block),
+                1 => frame(HEADERS, END_HEADERS | PADDED, stream, &padded(&block)),
+                _ => [
+                    frame(HEADERS, 0, stream, first),
+                    frame(CONTINUATION, END_HEADERS, stream, second),
+                ]
+                .concat(),
+            };
+            let message = parcel(Task::Answer, rng.usize(..4000)).encode_to_vec();
+            let message = [&[0], &(message.len() as u32).to_be_bytes()[..], &message].concat();
+            let (first, second) = message.split_at(rng.usize(..message.len()));
+            let data = [
+                frame(DATA, PADDED, stream, &padded(first)),
+                frame(DATA, END_STREAM, stream, second),
+            ];
+            let bytes = [headers, data.concat()].concat();
+            socket.write_all(&bytes).await.expect("it is open");
+        }
+        courier.until_ended(CALLS).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_that_ignores_flow_control_loses_its_connection() {
+    for acknowledges in [false, true] {
+        let host = Host::start(Server::new(Courier::default().router()).memory_budget(16 * MIB));
+        let (mut input, mut output) = tokio::io::split(connect(&host).await);
+        let headers = frame(HEADERS, END_HEADERS, 1, &header_block("Upload"));
+        output.write_all(&headers).await.expect("it is open");
+        let (acks, mut owed) = tokio::sync::mpsc::unbounded_channel();
+        tokio::spawn(async move {
+            let mut header = [0; 9];
+            while input.read_exact(&mut header).await.is_ok() {
+                let mut payload = vec![0; usize::from(header[1]) << 8 | usize::from(header[2])];
+                input.read_exact(&mut payload).await.ok()?;
+                // The server's first SETTINGS frame has several parameters.
+                if acknowledges && header[3] == SETTINGS && payload.len() == 6 {
+                    acks.send(frame(SETTINGS, ACK, 0, &[])).ok()?;
+                }
+            }
+            Some(())
+        });
+        let (data, mut sent) = (frame(DATA, 0, 1, &[0; 16 * 1024]), 0);
+        while output
+            .write_all(owed.try_recv().as_ref().unwrap_or(&data))
+            .await
+            .is_ok()
+        {
+            sent += data.len();
+            assert!(sent < 10 * MIB, "the server takes it all");
+            sleep(SECOND / 1000).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn http1_passes_unchanged() {
+    let server = Server::new(Courier::default().router()).configure(|it| it.accept_http1(true));
+    let host = Host::start(server);
+    let (mut socket, mut response) = (host.connect(), String::new());
+    let request = b"GET / HTTP/1.1\r\nhost: server\r\nconnection: close\r\n\r\n";
+    socket.write_all(request).await.expect("it is open");
+    soon("the response", socket.read_to_string(&mut response))
+        .await
+        .expect("it is text");
+    assert!(response.starts_with("HTTP/1.1 200 OK\r\n"), "{response}");
+}

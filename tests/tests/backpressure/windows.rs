@@ -1,0 +1,87 @@
+//! Windows start small, and grow only as far as the link needs.
+
+use std::io;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::future::try_join_all;
+use gorums_runtime::Server;
+use gorums_runtime::testing::Link;
+use tests::courier::{Courier, Host, MIB, parcel};
+use tests::generated::courier::courier_client::CourierClient;
+use tests::generated::courier::{Parcel, Task};
+use tests::on_both;
+use tokio::time::Instant;
+use tonic::transport::Endpoint;
+use tower::service_fn;
+
+use crate::SECOND;
+
+/// Returns a link of 620 kB/s, with a buffer that takes all that a window allows.
+fn slow_link() -> Link {
+    Link::new().with_rate(620_000 * 8).with_buffer(64 * MIB)
+}
+
+fn download(bytes: usize) -> Parcel {
+    Parcel {
+        reply_bytes: bytes as u32,
+        ..Parcel::default()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_download_keeps_a_server_with_a_fixed_ping_timeout() {
+    on_both(async |transport| {
+        let host = Host::with(slow_link(), |incoming| async {
+            let mut server = tonic::transport::Server::builder()
+                .http2_keepalive_interval(Some(10 * SECOND))
+                .http2_keepalive_timeout(Some(5 * SECOND));
+            let server = server.add_routes(Courier::default().router().into_routes());
+            let serving = server.serve_with_incoming(incoming.map(io::Result::Ok));
+            serving.await.expect("it serves");
+        });
+        let (_manager, node) = host.client(|it| it.transport(transport)).await;
+        let calls = (0..16).map(|_| node.call(download(1_000_000)).into_future());
+        try_join_all(calls).await.expect("the connection lasts");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_upload_keeps_a_client_with_a_fixed_ping_timeout() {
+    let courier = Courier::default();
+    courier.gate.open();
+    let host = Host::behind(slow_link(), Server::new(courier.router()));
+    let endpoint = Endpoint::from_static("http://10.0.0.1:4000")
+        .http2_keep_alive_interval(4 * SECOND)
+        .keep_alive_timeout(4 * SECOND);
+    let connector = service_fn(move |_| {
+        std::future::ready(io::Result::Ok(hyper_util::rt::TokioIo::new(host.connect())))
+    });
+    let channel = endpoint.connect_with_connector(connector).await;
+    let parcels = futures::stream::iter((0..250).map(|_| parcel(Task::Answer, 32_000)));
+    let mut client = CourierClient::new(channel.expect("it is up"));
+    client.upload(parcels).await.expect("the connection lasts");
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_link_is_filled_in_both_directions() {
+    const BYTES_PER_SECOND: usize = 125_000_000;
+    const CALLS: usize = 200;
+    on_both(async |transport| {
+        for request in [parcel(Task::Answer, MIB), download(MIB)] {
+            let link = Link::new().with_rate(8 * BYTES_PER_SECOND as u64);
+            let link = link.with_delay(Duration::from_millis(50));
+            let host = Host::behind(link, Server::new(Courier::default().router()));
+            let (_manager, node) = host.client(|it| it.transport(transport)).await;
+            let burst =
+                |calls| try_join_all((0..calls).map(|_| node.call(request.clone()).into_future()));
+            burst(CALLS / 4).await.expect("the windows grow");
+            let start = Instant::now();
+            burst(CALLS).await.expect("they succeed");
+            let rate = (CALLS * MIB) as f64 / start.elapsed().as_secs_f64();
+            assert!(rate >= 0.9 * BYTES_PER_SECOND as f64, "{rate} bytes/s");
+        }
+    })
+    .await;
+}
