@@ -168,9 +168,10 @@ impl Plan {
         if Exception::Legacy.waives(Guarantee::Ends, is_legacy && kind.streams_replies()) {
             timeout.get_or_insert_with(|| scenario.duration(2000, rng));
         }
-        // A cancellation cannot pass a full backlog, so only a deadline is sure to end a handler there.
+        // Without credit, a cancellation cannot pass a full backlog, so only a deadline is sure to end a handler there.
+        let may_stop_reading = !scenario.has(Feature::Credit) && scenario.has_tight_limits();
         let may_miss_cancellation = Exception::Legacy.waives(Guarantee::Ends, is_legacy)
-            || Exception::FullBacklog.waives(Guarantee::Ends, scenario.has(Feature::SmallLimits));
+            || Exception::FullBacklog.waives(Guarantee::Ends, may_stop_reading);
         let is_cancelled = timeout.is_some() || (drop_after.is_some() && !may_miss_cancellation);
         let requests = if kind == Kind::Upload {
             rng.usize(1..6)

@@ -11,6 +11,7 @@ use futures::{FutureExt, StreamExt};
 use gorums_runtime::errors::NodeErrors;
 use gorums_runtime::server::{Clients, Groups, Router, StreamLimits};
 use gorums_runtime::simulation::delayable;
+use gorums_runtime::simulation::without_credit;
 use gorums_runtime::tonic::codec::CompressionEncoding::Zstd;
 use gorums_runtime::{
     Backoff, Configuration, Manager, ManagerBuilder, NodeId, Server, System, Thrifty, Transport,
@@ -303,6 +304,9 @@ impl Setup<'_> {
         if self.world.has(Feature::LegacyProtocol) {
             builder = builder.legacy_protocol();
         }
+        if !self.world.has(Feature::Credit) {
+            builder = without_credit(builder);
+        }
         if self.world.has(Feature::Pings) {
             builder = builder.keep_alive(Duration::from_secs(10), Duration::from_secs(5));
         }
@@ -383,6 +387,9 @@ impl Setup<'_> {
             router = router
                 .stream_limits(limits)
                 .max_message_size(SMALL_MESSAGE_BYTES);
+        }
+        if self.world.has(Feature::SmallBudget) {
+            router = router.memory_budget(self.limit(16) << 20);
         }
         router
     }

@@ -231,7 +231,7 @@ impl Handler<'_> {
                 plan.run_until_cancelled();
             }
             // Handlers that wait for each other can exhaust the limits of both peers.
-            if world.has(Feature::SmallLimits) {
+            if world.scenario.has_tight_limits() {
                 plan.timeout.get_or_insert_with(|| world.duration(2000));
             }
             caller::call(world, &process, target, plan, Some(self.run)).await;

@@ -110,6 +110,10 @@ features! {
     Overload: 20,
     /// Handlers queue for their disk at the runtime's semaphore, instead of at a plain mutex.
     Semaphore: 40,
+    /// Clients use credit. Without it, they are read like those of earlier releases.
+    Credit: 80,
+    /// Memory budgets of 1 to 16 MiB.
+    SmallBudget: 30,
 }
 
 impl Feature {
@@ -207,6 +211,11 @@ impl Scenario {
     /// Returns true once in `n` times if `feature` is on.
     pub(crate) fn sometimes(&self, feature: Feature, n: u32, rng: &mut Rng) -> bool {
         rng.u32(..n) == 0 && self.has(feature)
+    }
+
+    /// Returns whether ordinary calls can reach a server's limits.
+    pub(crate) fn has_tight_limits(&self) -> bool {
+        self.has(Feature::SmallLimits) || self.has(Feature::SmallBudget)
     }
 
     /// Returns whether a node may lead to a server with another id.

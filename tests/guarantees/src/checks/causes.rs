@@ -34,7 +34,13 @@ impl Checker<'_> {
             Code::Internal => return has_ended(RunEnd::Panicked),
             Code::OutOfRange => return is_limited(self.exceeds_size_limit(call)),
             Code::ResourceExhausted if is_skip(error) => return self.is_skipped(id, call, node),
-            Code::ResourceExhausted => is_limited(true) || self.is_shed(id, call),
+            Code::ResourceExhausted => {
+                let is_reply_dropped = self.scenario.has(Feature::SmallBudget)
+                    && error.status().message().contains("too many unread replies");
+                is_limited(true)
+                    || self.is_shed(id, call)
+                    || Exception::Limits.waives(Ends, is_reply_dropped)
+            }
             Code::Unavailable => {
                 self.may_miss_handover(call, run.is_some())
                     || Exception::Legacy.waives(Ends, outlasts_connection)

@@ -39,7 +39,7 @@ exceptions! {
     ReverseCall: "Calls from a server to its clients",
     SenderGone: "The sender crashes, or closes or drops its manager",
     NotAwaited: "A call with streamed replies, or one that starts during `Manager::shutdown`",
-    FullBacklog: "A stream's [backlog](limits.md#at-a-server) is full",
+    FullBacklog: "A stream without [credit](wire.md#credit) fills its backlog or its share of the memory",
     AgedConnection: "A request is still unread when its connection has aged",
 }
 
