@@ -43,7 +43,7 @@ async fn bursts_far_beyond_the_budget_succeed() {
             let tasks = [Task::Answer, Task::Wait, Task::Release, Task::Work];
             let calls = (0..60).map(|_| {
                 let (_, node) = &clients[rng.usize(..clients.len())];
-                let max_bytes = 2 * MIB >> rng.choice([0, 0, 4, 12]).unwrap_or(0);
+                let max_bytes = (2 * MIB) >> rng.choice([0, 0, 4, 12]).unwrap_or(0);
                 node.call(parcel(tasks[rng.usize(..4)], rng.usize(..max_bytes)))
                     .start()
             });
