@@ -96,6 +96,7 @@ impl CourierReplica for Courier {
             Task::Work => sleep(Duration::from_millis(10)).await,
             Task::CallBack => drop(call(ctx.caller().expect("it serves").clone()).await?),
             Task::Forward => {
+                sleep(Duration::from_millis(100)).await;
                 let members = ctx.configuration().expect("a member");
                 let other = members.node(ctx.peer().expect("a member"));
                 call(other.expect("a member").clone()).await?;

@@ -19,7 +19,7 @@ const COARSE_STEP_BYTES: usize = 64 * 1024;
 
 /// The memory that all peers of a server share.
 ///
-/// It is divided by dynamic thresholds, like the buffer of a network switch: an account may hold a fraction of the memory
+/// It is divided by dynamic thresholds, like the buffer of a network switch: an account may hold a multiple of the memory
 /// that is still *free*. One peer can thus use much of the budget, but some is always left for the next.
 #[derive(Debug)]
 pub(crate) struct MemoryBudget {
@@ -71,19 +71,24 @@ impl MemoryBudget {
         self.free() == 0
     }
 
+    /// Returns whether usage is more than a quarter above the limit.
+    pub(crate) fn is_overdrawn(&self) -> bool {
+        self.used.load(SeqCst).saturating_sub(self.limit) > self.limit / 4
+    }
+
     fn free(&self) -> usize {
         self.limit.saturating_sub(self.used.load(SeqCst))
     }
 
     /// Returns the size at which an account is full.
     fn threshold(&self, purpose: Purpose) -> usize {
-        let for_requests = self.free().saturating_sub(self.limit / 8) / 2;
+        let for_requests = self.free().saturating_sub(self.limit / 8);
         match purpose {
-            Purpose::Requests => for_requests.max(MIN_SHARE_BYTES),
+            Purpose::Requests => for_requests.saturating_mul(2).max(MIN_SHARE_BYTES),
             Purpose::Replies => (self.free() / 2).max(MIN_SHARE_BYTES),
             Purpose::Window { is_long } => {
                 let max = self.limit / if is_long { 4 } else { 16 };
-                for_requests.min(max.saturating_sub(self.windows.load(Relaxed)))
+                (for_requests / 2).min(max.saturating_sub(self.windows.load(Relaxed)))
             }
         }
     }
@@ -373,7 +378,7 @@ mod tests {
     fn waiter_wakes_when_its_own_or_another_account_frees_bytes() {
         for freed in 0..2 {
             let memory = Arc::new(MemoryBudget::new(128 * MIB));
-            let mut accounts = [10 * MIB, 100 * MIB]
+            let mut accounts = [10 * MIB, 102 * MIB]
                 .map(|bytes| Reservation::new(&memory.account(Purpose::Requests), bytes));
             let (budget, task) = (Arc::clone(accounts[0].budget()), Arc::<Task>::default());
             let waker = Waker::from(Arc::clone(&task));

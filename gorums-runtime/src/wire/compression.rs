@@ -174,7 +174,7 @@ impl Decompressor {
     }
 
     #[inline]
-    pub(super) fn is_enabled(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         !self.0.is_empty()
     }
 

@@ -18,30 +18,42 @@ pub(crate) const INITIAL_CREDIT_BYTES: u64 = 1024 * 1024;
 /// The cost after which a caller reports its usage.
 pub(crate) const REPORT_STEP_BYTES: u64 = 256 * 1024;
 
-const NESTED_SUFFIX: &str = " nested";
+/// The messages that wait for credit at a caller.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Waiting {
+    #[default]
+    Nothing,
+    Requests,
+    /// One of the messages comes from a handler.
+    Nested,
+}
 
 /// A caller's report.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Usage {
     /// The total cost of the requests before this report.
     pub(crate) used: u64,
-    /// Whether a message of one of the caller's handlers is waiting for credit.
-    pub(crate) has_nested: bool,
+    pub(crate) waiting: Waiting,
 }
 
 impl Usage {
     fn encode(self, direction: u64) -> Option<GrpcFrame> {
-        let suffix = if self.has_nested { NESTED_SUFFIX } else { "" };
+        let suffix = match self.waiting {
+            Waiting::Nothing => "",
+            Waiting::Requests => " waiting",
+            Waiting::Nested => " nested",
+        };
         encode(direction, &format!("{}{suffix}", self.used))
     }
 
     pub(crate) fn decode(message: &StreamMessage<'_>) -> Option<Self> {
         let value = value(message)?;
-        let nested = value.strip_suffix(NESTED_SUFFIX);
-        Some(Self {
-            used: parse_decimal(nested.unwrap_or(value))?,
-            has_nested: nested.is_some(),
-        })
+        let (used, waiting) = match value.split_once(' ') {
+            None => (value, Waiting::Nothing),
+            Some((used, "nested")) => (used, Waiting::Nested),
+            Some((used, _)) => (used, Waiting::Requests),
+        };
+        parse_decimal(used).map(|used| Self { used, waiting })
     }
 }
 
@@ -128,21 +140,28 @@ impl SendCredit {
 
     /// Returns an encoded report if one is due. It must be sent before any further request.
     #[inline]
-    pub(crate) fn report(&mut self) -> Option<GrpcFrame> {
-        self.take_usage()?.encode(self.direction)
+    pub(crate) fn report(&mut self, unsent: usize) -> Option<GrpcFrame> {
+        self.take_usage(unsent)?.encode(self.direction)
     }
 
     /// Returns the usage if a report is due.
     #[inline]
-    pub(crate) fn take_usage(&mut self) -> Option<Usage> {
+    pub(crate) fn take_usage(&mut self, unsent: usize) -> Option<Usage> {
         self.limit?;
         let is_blocked = !self.allows();
+        // A wait lasts until the queue is empty, so that it does not end and start again with each grant.
+        let waiting = match unsent > 0 && (is_blocked || self.reported.waiting != Waiting::Nothing)
+        {
+            true if self.until_nested > 0 => Waiting::Nested,
+            true => Waiting::Requests,
+            false => Waiting::Nothing,
+        };
         let usage = Usage {
             used: self.used,
-            has_nested: self.until_nested > 0 && (is_blocked || self.reported.has_nested),
+            waiting,
         };
         let is_due = usage.used - self.reported.used >= REPORT_STEP_BYTES
-            || usage.has_nested != self.reported.has_nested
+            || usage.waiting != self.reported.waiting
             || (is_blocked && usage != self.reported);
         is_due.then(|| {
             self.reported = usage;

@@ -23,7 +23,7 @@ pub(crate) use budget::Capacity;
 pub(crate) use buffer::{GrpcFrame, Payload};
 pub(crate) use compression::{Algorithm, Compressor, Decompressor};
 pub(crate) use credit::{
-    Grant, INITIAL_CREDIT_BYTES, REPORT_STEP_BYTES, REQUEST_COST_BYTES, SendCredit, Usage,
+    Grant, INITIAL_CREDIT_BYTES, REPORT_STEP_BYTES, REQUEST_COST_BYTES, SendCredit, Usage, Waiting,
 };
 pub(crate) use decode::{RpcStatus, StreamMessage, replace_entries};
 pub(crate) use encode::{CANCEL, END, MessageHeader, MethodName};

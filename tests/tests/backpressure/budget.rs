@@ -1,14 +1,19 @@
 //! At the memory budget, senders wait and nothing fails.
 
 use futures::future::try_join_all;
-use futures::stream;
+use futures::{StreamExt, stream};
 use gorums_runtime::testing::Link;
 use gorums_runtime::{ManagerBuilder, Server, Transport};
 use tests::courier::{Courier, Host, MIB, parcel};
 use tests::generated::courier::courier_client::CourierClient;
+use tests::generated::courier::courier_gorums::CourierReplicaServer;
 use tests::generated::courier::{Parcel, Task};
+use tests::streaming::transfer_client::TransferClient;
+use tests::streaming::transfer_gorums::TransferReplicaServer;
+use tests::transfer::{Replica, chunk};
 use tests::{on_both, soon};
 use tokio::time::sleep;
+use tonic::codec::CompressionEncoding::Gzip;
 
 use crate::SECOND;
 
@@ -67,7 +72,7 @@ async fn handlers_that_block_hold_only_a_share_of_the_budget() {
         let calls = Vec::from_iter(calls);
         sleep(20 * SECOND).await;
         assert!(
-            (2..20).contains(&courier.started()),
+            (2..24).contains(&courier.started()),
             "{}",
             courier.started()
         );
@@ -140,6 +145,49 @@ async fn ordered_handlers_wait_for_room_for_their_replies() {
         managers.push(manager);
     }
     soon("the replies", try_join_all(calls))
+        .await
+        .expect("none fails");
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_uploads_hold_no_memory() {
+    let host = Host::start(
+        Server::new(TransferReplicaServer::new(Replica::new().0)).memory_budget(BUDGET),
+    );
+    let (manager, _) = host.client(|it| it).await;
+    let mut client = TransferClient::new(manager.nodes().next().expect("a node").channel());
+    let mut open = Vec::new();
+    for _ in 0..40 {
+        let chunks = stream::iter([chunk(&"x".repeat(MIB))]).chain(stream::pending());
+        let mut replies = client
+            .exchange(chunks)
+            .await
+            .expect("it starts")
+            .into_inner();
+        soon("a reply", replies.message())
+            .await
+            .expect("it answers");
+        open.push(replies);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn compressed_requests_count_with_their_decompressed_size() {
+    let courier = Courier::default();
+    let service = CourierReplicaServer::new(courier.clone()).accept_compressed(Gzip);
+    let server = Server::new(service).max_message_size(usize::MAX);
+    let host = Host::start(server.memory_budget(BUDGET));
+    let client = host.client(|it| it.transport(Transport::Grpc).send_compressed(Gzip));
+    let (_manager, node) = client.await;
+    let calls = Vec::from_iter((0..30).map(|_| node.call(parcel(Task::Wait, MIB)).start()));
+    sleep(SECOND).await;
+    assert!(
+        (5..15).contains(&courier.started()),
+        "{}",
+        courier.started()
+    );
+    courier.gate.open();
+    soon("the calls", try_join_all(calls))
         .await
         .expect("none fails");
 }

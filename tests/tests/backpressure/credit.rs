@@ -61,11 +61,17 @@ async fn calls_to_a_client_wait_for_credit_and_can_be_cancelled() {
 
 #[tokio::test(start_paused = true)]
 async fn members_that_flood_each_other_with_nested_calls_finish() {
-    // The second case also exceeds the backlog and the credit.
-    for (calls, bytes, handlers) in [(40_000, 1000, 1024), (2000, 64 * 1024, 4)] {
+    let (short, never) = (SECOND / 20, 1000 * SECOND);
+    // The second case exceeds the backlog and the credit. In the third, the nested calls use newer connections.
+    for (calls, bytes, handlers, age) in [
+        (40_000, 1000, 1024, never),
+        (400, MIB, 4, never),
+        (200, 0, 4, short),
+    ] {
         let limits = StreamLimits::new().handlers(handlers);
         let members = systems(2, move |_| {
-            Courier::default().router().stream_limits(limits)
+            Server::new(Courier::default().router().stream_limits(limits))
+                .configure(|it| it.max_connection_age(age))
         });
         let members = members.await.expect("they start");
         members.connected().await;
@@ -185,4 +191,23 @@ async fn calls_to_a_client_that_has_stopped_serving_do_not_wait_for_credit() {
             tonic::Code::Unavailable
         );
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_to_a_client_that_wait_for_credit_survive_ageing() {
+    let (courier, clients) = (Courier::default(), Clients::new());
+    let server = Server::new(Courier::default().router()).clients(clients.clone());
+    let host = Host::start(server.configure(|it| it.max_connection_age(3 * SECOND)));
+    let (_manager, node) = host.client(|it| it.serve(small_backlog(&courier))).await;
+    node.call(parcel(Task::Answer, 0))
+        .await
+        .expect("it answers");
+    let client = clients.configuration().nodes().next().cloned();
+    let client = CourierNode::new(client.expect("a client"));
+    let calls = Vec::from_iter((0..50).map(|_| client.call(parcel(Task::Wait, MIB)).start()));
+    sleep(8 * SECOND).await;
+    courier.gate.open();
+    soon("the calls", try_join_all(calls))
+        .await
+        .expect("none is rejected");
 }

@@ -7,7 +7,7 @@ use tests::courier::{Courier, Host, MIB, parcel};
 use tests::generated::courier::Task;
 use tests::soon;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::SECOND;
 
@@ -120,7 +120,7 @@ async fn client_that_ignores_flow_control_loses_its_connection() {
             .is_ok()
         {
             sent += data.len();
-            assert!(sent < 10 * MIB, "the server takes it all");
+            assert!(sent < 24 * MIB, "the server takes it all");
             sleep(SECOND / 1000).await;
         }
     }
@@ -137,4 +137,28 @@ async fn http1_passes_unchanged() {
         .await
         .expect("it is text");
     assert!(response.starts_with("HTTP/1.1 200 OK\r\n"), "{response}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiting_requests_fail_if_the_admitted_ones_stop_arriving() {
+    let host = Host::start(Server::new(Courier::default().router()).memory_budget(16 * MIB));
+    let mut socket = connect(&host).await;
+    for stream in (1..60).step_by(2) {
+        let headers = frame(HEADERS, END_HEADERS, stream, &header_block("Call"));
+        let prefix = frame(DATA, 0, stream, &[0, 0, 16, 0, 0]);
+        socket
+            .write_all(&[headers, prefix].concat())
+            .await
+            .expect("it is open");
+    }
+    let (start, mut header) = (Instant::now(), [0; 9]);
+    while header[3] != HEADERS {
+        soon("a response", socket.read_exact(&mut header))
+            .await
+            .expect("it is open");
+        let mut payload = vec![0; header[2].into()];
+        socket.read_exact(&mut payload).await.expect("it is open");
+    }
+    assert_eq!(start.elapsed().as_secs(), 5);
+    assert!(header[8] > 20, "the first requests were admitted");
 }

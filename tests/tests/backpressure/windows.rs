@@ -9,9 +9,10 @@ use gorums_runtime::Server;
 use gorums_runtime::testing::Link;
 use tests::courier::{Courier, Host, MIB, parcel};
 use tests::generated::courier::courier_client::CourierClient;
+use tests::generated::courier::courier_gorums::CourierNode;
 use tests::generated::courier::{Parcel, Task};
 use tests::on_both;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use tonic::transport::Endpoint;
 use tower::service_fn;
 
@@ -84,4 +85,47 @@ async fn long_link_is_filled_in_both_directions() {
         }
     })
     .await;
+}
+
+/// Returns the time that `node` takes for `megabytes` calls of 1 MiB.
+async fn time_burst(node: &CourierNode, megabytes: usize) -> Duration {
+    let start = Instant::now();
+    let calls = (0..megabytes).map(|_| node.call(parcel(Task::Answer, MIB)).into_future());
+    try_join_all(calls).await.expect("they succeed");
+    start.elapsed()
+}
+
+#[tokio::test(start_paused = true)]
+async fn window_outlasts_a_pause_but_idle_clients_do_not_keep_it_from_others() {
+    on_both(async |transport| {
+        let link = Link::new().with_rate(1_000_000_000).with_delay(SECOND / 20);
+        let host = Host::behind(link, Server::new(Courier::default().router()));
+        let (mut idle, mut times) = (Vec::new(), Vec::new());
+        for _ in 0..16 {
+            let (manager, node) = host.client(|it| it.transport(transport)).await;
+            times.push(time_burst(&node, 40).await);
+            sleep(30 * SECOND).await;
+            if idle.is_empty() {
+                assert!(time_burst(&node, 8).await < SECOND / 5, "one round trip");
+            }
+            idle.push(manager);
+        }
+        assert!(
+            times.iter().all(|it| *it < times[0].mul_f64(1.1)),
+            "{times:?}"
+        );
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn round_trip_of_a_second_is_filled() {
+    let link = Link::new()
+        .with_rate(8 * 10 * MIB as u64)
+        .with_delay(SECOND / 2);
+    let host = Host::behind(link, Server::new(Courier::default().router()));
+    let (_manager, node) = host.client(|it| it).await;
+    time_burst(&node, 50).await;
+    let time = time_burst(&node, 200).await;
+    assert!(time < 22 * SECOND, "{time:?}");
 }

@@ -19,7 +19,7 @@ use crate::net::channel::ConnectionHandle;
 use crate::rpc::ServerId;
 use crate::wire::{
     CANCEL, FROM_SERVER, GOAWAY, Grant, INITIAL_CREDIT_BYTES, MessageHeader, MessageReader,
-    MethodName, Received, RpcStatus, StreamMessage, StreamNumber, Usage,
+    MethodName, Received, RpcStatus, StreamMessage, StreamNumber, Usage, Waiting,
 };
 
 /// The reader yields after this many reads or bytes, so that callers can consume replies before
@@ -147,6 +147,7 @@ impl Reader<'_> {
                 if message.method().is_empty() && message.has(CANCEL) {
                     reverse.pass_control(messages.last());
                 } else if let Some(usage) = Usage::decode(&message) {
+                    reverse.set_waiting(usage.waiting != Waiting::Nothing);
                     if !reverse.pass_control(messages.last()) {
                         grant_for_rejections(driver, *stream, usage);
                     }

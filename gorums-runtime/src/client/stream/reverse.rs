@@ -93,6 +93,8 @@ pub(super) struct ReverseCalls {
     capacity: Capacity,
     /// Whether a call, or part of one, has arrived in the current quiet period.
     is_active: AtomicBool,
+    /// Whether the node has calls that wait for credit.
+    is_waiting: AtomicBool,
     state: Mutex<SessionState>,
 }
 
@@ -123,6 +125,7 @@ impl ReverseCalls {
             support: Support::Base,
             capacity,
             is_active: AtomicBool::new(false),
+            is_waiting: AtomicBool::new(false),
             state: Mutex::new(SessionState::Unopened(replies)),
         }
     }
@@ -137,12 +140,20 @@ impl ReverseCalls {
         self.is_active.store(true, Ordering::Relaxed);
     }
 
+    /// Records whether the node has calls that wait for credit.
+    pub(super) fn set_waiting(&self, is_waiting: bool) {
+        self.is_waiting.store(is_waiting, Ordering::Relaxed);
+    }
+
     /// Waits until the node has stopped calling, and its calls are answered. Later calls are
     /// rejected, but cancellations still get through.
     pub(super) async fn drain(&self) {
         for _ in 0..MAX_QUIET_PERIODS {
             self.is_active.store(false, Ordering::Relaxed);
             tokio::time::sleep(QUIET_PERIOD).await;
+            while self.is_waiting.load(Ordering::Relaxed) {
+                tokio::time::sleep(QUIET_PERIOD).await;
+            }
             if !self.is_active.load(Ordering::Relaxed) {
                 break;
             }

@@ -331,7 +331,7 @@ impl StreamState {
         if let Some(draining) = self.draining(stream) {
             return draining.queue.poll_take(stream, true, batch, cx);
         }
-        if let Some(report) = self.credit.report() {
+        if let Some(report) = self.credit.report(self.queue.len()) {
             self.queue.push_control(&report);
         }
         let before = self.queue.len();

@@ -5,6 +5,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderName, Request};
@@ -44,6 +45,12 @@ impl InboundStreams {
     /// Returns the connection's account. The connection is throttled while that is full.
     pub(crate) fn account(&self) -> Arc<ByteBudget> {
         Arc::clone(self.streams.lock().reservation.budget())
+    }
+
+    /// Returns how long the readers of [expected](StreamWindow::expect) data have received none. Only calls of this method
+    /// measure the time, so it must be called regularly.
+    pub(crate) fn stalled_for(&self) -> Duration {
+        self.streams.lock().stalled_for()
     }
 
     pub(crate) fn link(&self) -> LinkInfo {

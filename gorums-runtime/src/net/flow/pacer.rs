@@ -21,7 +21,10 @@ const MIN_WINDOW_BYTES: usize = 32 * 1024;
 
 /// The bounds on the sizing period. The lower one covers scheduling delays, and the upper one a slow handshake.
 const MIN_PERIOD: Duration = Duration::from_millis(25);
-const MAX_PERIOD: Duration = Duration::from_millis(500);
+const MAX_PERIOD: Duration = Duration::from_secs(1);
+
+/// The time without traffic after which a window is no longer charged. It cannot be taken back, but the throttle limits its use.
+const IDLE_TIME: Duration = Duration::from_secs(2);
 
 /// The round trip from which a link counts as long.
 const LONG_ROUND_TRIP: Duration = Duration::from_millis(5);
@@ -125,13 +128,18 @@ impl Pacer {
             self.amplification = 1 + std::mem::take(&mut self.frames) * FRAME_BYTES / self.received;
             self.sizer.record(std::mem::take(&mut self.received));
         } else if self.window > base - base / 4 {
+            let is_idle =
+                |it: &&mut Reservation| it.bytes() > 0 && self.sizer.idle_for() >= IDLE_TIME;
+            if let Some(reservation) = self.reservation.as_mut().filter(is_idle) {
+                reservation.set(0);
+            }
             return None;
         }
         let size = (self.size() as i64).min(self.ceiling);
         let increment = Some(size - self.window).filter(|it| *it > size / 4);
         self.window += increment.unwrap_or(0);
         if let Some(reservation) = &mut self.reservation {
-            let growth = (self.window - base).max(0) as usize;
+            let growth = (self.window.min(size) - base).max(0) as usize;
             reservation.set_coarse(growth);
         }
         increment.and_then(|it| it.try_into().ok())

@@ -49,6 +49,11 @@ impl WindowSizer {
         self.window = self.window.max(self.period_bytes.saturating_mul(GAIN));
     }
 
+    /// Returns the time since the last period with traffic began.
+    pub(crate) fn idle_for(&self) -> Duration {
+        self.period_start.elapsed()
+    }
+
     pub(crate) fn reset(&mut self) {
         self.window = self.min_bytes;
     }

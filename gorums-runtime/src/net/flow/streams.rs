@@ -54,7 +54,14 @@ pub(super) struct Streams {
     writer: Option<Waker>,
     unread_bytes: usize,
     unread_frames: usize,
+    /// The most frames that were unread at once. h2 keeps the memory for those until the connection closes.
+    peak_frames: usize,
+    /// Charges the part of that memory that is not in use. It is no reason to throttle this connection.
+    spare: Reservation,
+    /// The data received beyond the throttled windows.
     overrun: i64,
+    /// The time since which no expected data has arrived.
+    stalled_since: Option<Instant>,
     /// Charges the unread data.
     pub(super) reservation: Reservation,
     memory: Arc<MemoryBudget>,
@@ -97,7 +104,10 @@ impl Streams {
             writer: None,
             unread_bytes: 0,
             unread_frames: 0,
+            peak_frames: 0,
+            spare: Reservation::new(&memory.account(Purpose::Requests), 0),
             overrun: 0,
+            stalled_since: None,
             reservation: Reservation::new(&memory.account(Purpose::Requests), 0),
             memory: Arc::clone(memory),
             is_long: None,
@@ -134,6 +144,9 @@ impl Streams {
         if len == 0 {
             return Ok(());
         }
+        if stream.received < stream.expected {
+            self.stalled_since = None;
+        }
         stream.received += len as i64;
         stream.unread_frames += 1;
         let beyond = (stream.received - self.initial - stream.granted).min(len as i64);
@@ -143,12 +156,14 @@ impl Streams {
         if !self.is_throttled {
             return Ok(());
         }
-        if beyond > 0 && !self.awaits_ack {
-            self.overrun += beyond + FRAME_BYTES as i64;
-        }
+        self.overrun += beyond.max(0);
+        // Until the peer has seen the throttle, it may use all of the connection's window.
+        let is_enforced = !self.is_throttling() || self.memory.is_overdrawn();
         let is_wasteful =
             len < FRAME_BYTES && self.unread_frames * FRAME_BYTES > MAX_FRAME_OVERHEAD_BYTES;
-        if self.overrun > MAX_OVERRUN_BYTES || (is_wasteful && self.memory.is_exhausted()) {
+        if (self.overrun > MAX_OVERRUN_BYTES && is_enforced)
+            || (is_wasteful && self.memory.is_exhausted())
+        {
             return Err(overrun());
         }
         Ok(())
@@ -192,7 +207,11 @@ impl Streams {
 
     /// Records an acknowledgement of SETTINGS. Returns whether it is for an inserted frame, so that h2 must not see it.
     pub(super) fn receive_ack(&mut self) -> bool {
-        std::mem::take(&mut self.awaits_ack) && self.changed_at.is_some()
+        let was_awaited = std::mem::take(&mut self.awaits_ack);
+        if was_awaited {
+            self.overrun = 0;
+        }
+        was_awaited && self.changed_at.is_some()
     }
 
     /// Returns whether the peer has yet to apply the throttle. The connection's window must not be refilled meanwhile.
@@ -294,6 +313,17 @@ impl Streams {
         self.open.get(&id).is_none_or(|it| it.is_ended)
     }
 
+    pub(super) fn stalled_for(&mut self) -> Duration {
+        let is_waiting = |it: &Stream| it.is_starved && !it.is_ended && it.received < it.expected;
+        if !self.open.values().any(is_waiting) {
+            self.stalled_since = None;
+            return Duration::ZERO;
+        }
+        self.stalled_since
+            .get_or_insert_with(Instant::now)
+            .elapsed()
+    }
+
     /// Records that the reader has memory for `bytes` more.
     pub(super) fn expect(&mut self, id: u32, bytes: usize) {
         if let Some(stream) = self.open.get_mut(&id) {
@@ -331,12 +361,18 @@ impl Streams {
         if let Some(stream) = self.open.remove(&id) {
             self.unread_bytes -= (stream.received - stream.consumed) as usize;
             self.unread_frames -= stream.unread_frames;
+            if stream.received < stream.expected {
+                self.stalled_since = None;
+            }
             self.charge();
         }
     }
 
     #[inline]
     fn charge(&mut self) {
+        self.peak_frames = self.peak_frames.max(self.unread_frames);
+        self.spare
+            .set_coarse((self.peak_frames - self.unread_frames) * FRAME_BYTES);
         self.reservation
             .set_coarse(self.unread_bytes + self.unread_frames * FRAME_BYTES);
     }

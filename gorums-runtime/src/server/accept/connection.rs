@@ -22,7 +22,7 @@ use crate::observe::telemetry;
 use crate::rpc::{Deadline, DeadlineTimer, Side};
 use crate::server::limits::RejectDelay;
 use crate::server::peer::{Hop, address};
-use crate::server::request::{CallMemory, MemoryQueue};
+use crate::server::request::{CallMemory, MemoryQueues};
 use crate::util::{MemoryBudget, PollOnWake};
 use crate::wire::{LANE_PATH, PATH, legacy};
 
@@ -90,16 +90,17 @@ impl ServerConnection {
         let inbound = InboundStreams::new(&policy.memory);
         let connection = FlowControl::server(accepted.connection, &policy.memory, inbound.clone());
         let connection = Http2Io::new(Box::pin(connection), Side::Server, policy.keep_alive);
+        let hop = Hop {
+            silence_timeout: policy.silence_timeout,
+            ..Hop::default()
+        };
         Self {
             info: ConnectionInfo {
                 origin: accepted.origin,
                 io_budget: connection.budget().clone(),
-                hop: Hop {
-                    silence_timeout: policy.silence_timeout,
-                    ..Hop::default()
-                },
                 refused: RejectDelay::default(),
-                memory_queue: Arc::new(MemoryQueue::new(inbound.account())),
+                memory_queues: Arc::new(MemoryQueues::new(&inbound, &hop.is_direct)),
+                hop,
                 inbound,
             },
             closed: PollOnWake::new(cancelled(&policy.close)),
@@ -243,7 +244,7 @@ pub(crate) struct ConnectionInfo {
     hop: Hop,
     refused: RejectDelay,
     inbound: InboundStreams,
-    memory_queue: Arc<MemoryQueue>,
+    memory_queues: Arc<MemoryQueues>,
 }
 
 impl ConnectionInfo {
@@ -263,7 +264,7 @@ impl ConnectionInfo {
             extensions.insert(info.hop);
             extensions.insert(info.refused);
         } else if may_be_large {
-            extensions.insert(CallMemory::new(&info.memory_queue, window));
+            extensions.insert(CallMemory::new(&info.memory_queues, window));
         }
         (info.origin)(extensions);
         extensions.insert(info.io_budget);

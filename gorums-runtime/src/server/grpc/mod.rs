@@ -27,7 +27,7 @@ use crate::server::handler::{
     Context, Interceptors, ReplySink, ReplyStream, ResponseSink, RunToCompletion, ServerShared,
 };
 use crate::server::peer::address;
-use crate::server::request::{CallMemory, Gate, ReadAhead, RequestStream};
+use crate::server::request::{Assembler, CallMemory, ReadAhead, RequestStream};
 use crate::wire::{FAILURES, RpcStatus};
 
 type HandlerFuture<T> = BoxFuture<'static, Result<T, Status>>;
@@ -100,7 +100,7 @@ impl PlainHandler {
         match self.clone() {
             Self::Unary(handle) | Self::OneWay(handle) => {
                 let is_one_way = matches!(self, Self::OneWay(_));
-                call.gate(&mut request);
+                call.assemble(&mut request);
                 let service = service_fn(move |request| {
                     let (context, request) = call.single_request(request);
                     if is_one_way {
@@ -112,7 +112,7 @@ impl PlainHandler {
                 async move { grpc.unary(service, request).await }.boxed()
             }
             Self::ServerStreaming(handle) => {
-                call.gate(&mut request);
+                call.assemble(&mut request);
                 let service = service_fn(move |request| {
                     let (context, request) = call.single_request(request);
                     call.replies(context.clone(), |sink| {
@@ -191,19 +191,23 @@ impl PlainCall {
     }
 
     /// Makes a single `request` wait for memory.
-    fn gate(&self, request: &mut http::Request<Body>) {
+    fn assemble(&self, request: &mut http::Request<Body>) {
         if let Some(memory) = self.memory.clone() {
-            let (body, max) = (request.body_mut(), self.shared.max_message_size.max_bytes());
-            *body = Gate::wrap(memory, max, mem::take(body));
+            let max_bytes = self.shared.max_message_size.max_bytes();
+            let assembler = Assembler::new(memory, request.headers(), max_bytes);
+            *request.body_mut() = assembler.single(mem::take(request.body_mut()));
         }
     }
 
-    /// Splits a request that has passed its [`gate`](Self::gate).
+    /// Splits a request that has gone through [`assemble`](Self::assemble).
     fn single_request(&self, request: Request<Bytes>) -> (Context, Bytes) {
-        self.memory
-            .iter()
-            .for_each(|it| it.settle(request.get_ref().len()));
-        self.context(request, None)
+        let (context, message) = self.context(request, None);
+        (
+            context,
+            self.memory
+                .as_ref()
+                .map_or(message, CallMemory::take_message),
+        )
     }
 
     /// Keeps the request charged until `handler` ends.

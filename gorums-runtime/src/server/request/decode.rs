@@ -7,18 +7,25 @@ use prost::Message;
 use tonic::Status;
 use tonic::codec::{DecodeBuf, Decoder};
 
+use super::memory::CallMemory;
 use crate::rpc::{Method, MethodDescriptor};
 use crate::util::{Panicked, catch_panic, decode_error};
 
-/// A tonic decoder for the requests of `M`.
-pub(super) struct RequestDecoder<M>(pub(super) PhantomData<fn() -> M>);
+/// A tonic decoder for the requests of `M`. They come from the call's memory if it has an [`Assembler`](super::Assembler).
+pub(super) struct RequestDecoder<M>(
+    pub(super) Option<CallMemory>,
+    pub(super) PhantomData<fn() -> M>,
+);
 
 impl<M: Method> Decoder for RequestDecoder<M> {
     type Item = M::Request;
     type Error = Status;
 
     fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<M::Request>, Status> {
-        decode_catching_panic::<M>(buffer).map(Some)
+        match &self.0 {
+            Some(memory) => decode_catching_panic::<M>(memory.take_message()).map(Some),
+            None => decode_catching_panic::<M>(buffer).map(Some),
+        }
     }
 }
 

@@ -17,8 +17,9 @@ use tonic::body::Body;
 use tonic::codec::CompressionEncoding;
 use tonic::{Status, Streaming};
 
+use super::assembler::{Assembler, encoding_of};
 use super::decode::RequestDecoder;
-use super::gate::{CallMemory, Gate};
+use super::memory::CallMemory;
 use crate::rpc::status::is_transport_error;
 use crate::rpc::{Deadline, DeadlineTimer, GRPC_TIMEOUT, MessageSize, Method};
 use crate::server::limits::{QuotaGuard, StreamLimits};
@@ -39,7 +40,7 @@ enum RequestBody {
     Open {
         body: Body,
         ahead: Box<ReadAhead>,
-        gate: Option<Box<Gate>>,
+        assembler: Option<Box<Assembler>>,
         /// Whether the body is HTTP/2, where an end without END_STREAM means a reset.
         can_be_reset: bool,
         /// The handler's waker, while it waits for a request.
@@ -66,12 +67,14 @@ impl RequestStream {
         let timeout = request.headers().get(GRPC_TIMEOUT);
         let timeout = timeout.and_then(|timeout| timeout.to_str().ok());
         let deadline = Deadline::received(Instant::now(), timeout);
+        let max_bytes = max_message_size.max_bytes();
+        let assembler = memory.map(|it| Assembler::new(it, request.headers(), max_bytes));
         Self {
             encoding: encoding.and_then(encoding_of),
             max_message_size,
             body: Arc::new(Mutex::new(RequestBody::Open {
                 ahead: Box::new(ahead),
-                gate: memory.map(|it| Box::new(Gate::new(it, max_message_size.max_bytes()))),
+                assembler: assembler.map(Box::new),
                 body: mem::take(request.body_mut()),
                 can_be_reset: request.version() == Version::HTTP_2,
                 reader: None,
@@ -82,9 +85,13 @@ impl RequestStream {
 
     /// Returns the stream of decoded requests for the handler of `M`.
     pub(crate) fn decode<M: Method>(&self) -> Streaming<M::Request> {
+        let memory = match &*self.body.lock() {
+            RequestBody::Open { assembler, .. } => assembler.as_deref().map(Assembler::memory),
+            _ => None,
+        };
         // Decoded as a response, because tonic 0.14 swallows `Cancelled` errors in request streams.
         Streaming::new_response(
-            RequestDecoder::<M>(PhantomData),
+            RequestDecoder::<M>(memory, PhantomData),
             self.clone(),
             StatusCode::OK,
             self.encoding,
@@ -143,23 +150,12 @@ impl RequestStream {
     }
 }
 
-/// Parses `grpc-encoding`. tonic has already rejected unsupported values.
-fn encoding_of(name: &HeaderValue) -> Option<CompressionEncoding> {
-    match name.as_bytes() {
-        #[cfg(feature = "gzip")]
-        b"gzip" => Some(CompressionEncoding::Gzip),
-        #[cfg(feature = "zstd")]
-        b"zstd" => Some(CompressionEncoding::Zstd),
-        _ => None,
-    }
-}
-
 impl RequestBody {
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> Poll<Result<Frame<Bytes>, Status>> {
         let Self::Open {
             body,
             ahead,
-            gate,
+            assembler,
             can_be_reset,
             reader,
             timer,
@@ -171,8 +167,8 @@ impl RequestBody {
             Some(next) => Poll::Ready(next),
             None => Pin::new(&mut *body).poll_frame(cx),
         };
-        let polled = match gate {
-            Some(gate) => gate.poll_frame(cx, next),
+        let polled = match assembler {
+            Some(assembler) => assembler.poll_frame(cx, next),
             None => next(cx),
         };
         let (next, trailers) = match polled {
@@ -189,7 +185,10 @@ impl RequestBody {
             Poll::Ready(None) if *can_be_reset && !body.is_end_stream() => {
                 (Self::Aborted, HeaderMap::new())
             }
-            Poll::Ready(None) => (Self::Complete, HeaderMap::new()),
+            Poll::Ready(None) => {
+                assembler.as_deref().map_or(Ok(()), Assembler::check_end)?;
+                (Self::Complete, HeaderMap::new())
+            }
             Poll::Ready(Some(Err(status))) => match status.source() {
                 Some(source) if is_transport_error(source) => (Self::Aborted, HeaderMap::new()),
                 _ => return Poll::Ready(Err(status)),

@@ -11,16 +11,17 @@ use crate::net::flow::{LinkInfo, WindowSizer};
 use crate::util::{MemoryBudget, Purpose, Reservation};
 use crate::wire::{
     Grant, INITIAL_CREDIT_BYTES, MAX_BATCH_BYTES, REPORT_STEP_BYTES, REQUEST_COST_BYTES, Usage,
+    Waiting,
 };
 
-/// A bound on most round trips. The client may be behind a proxy, so that of the connection says little.
-const SIZING_PERIOD: Duration = Duration::from_millis(250);
+/// A bound on the round trip. The client may be behind a proxy, so that of the connection says little.
+const SIZING_PERIOD: Duration = Duration::from_secs(1);
 
 /// The smallest increase of the limit that is worth a message.
 const MIN_GRANT_BYTES: u64 = 64 * 1024;
 
 /// The time between two checks for unused credit.
-const IDLE_INTERVAL: Duration = Duration::from_secs(10);
+const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The credit of one stream, at the end that handles its requests.
 pub(super) struct Grantor {
@@ -70,7 +71,7 @@ impl Grantor {
     /// Returns whether a message of a handler at the client is waiting for credit.
     #[inline]
     pub(super) fn has_nested(&self) -> bool {
-        self.usage.has_nested
+        self.usage.waiting == Waiting::Nested
     }
 
     /// Records a request. Its `cost` must not exceed the one that the client counts.
@@ -123,7 +124,7 @@ impl Grantor {
         (window as u64 >= MIN_GRANT_BYTES && increase >= MIN_GRANT_BYTES).then_some(limit)
     }
 
-    /// Takes back the credit of an idle client, so that it does not keep memory from others.
+    /// Takes back the credit of an idle client, if others could not get a full window.
     #[inline]
     pub(super) fn poll_idle(&mut self, cx: &mut Context<'_>) -> Option<Grant> {
         // A timer that has not elapsed was polled by this task before, and will wake it.
@@ -131,7 +132,8 @@ impl Grantor {
         if self.idle.is_some() || self.reservation.bytes() == 0 {
             return None;
         }
-        if expired.is_some_and(|(_, used)| used == self.usage.used) {
+        let is_short = self.reservation.budget().max_bytes() < self.max_window;
+        if is_short && expired.is_some_and(|(_, used)| used == self.usage.used) {
             self.sizer.reset();
             self.granted = self.usage.used.saturating_add(self.uncharged());
             self.expected = self.expected.min(self.uncharged() as i64);
@@ -210,7 +212,7 @@ mod tests {
                 self.requests.push_back(Sent::Request(cost));
             }
             self.requests
-                .extend(self.client.take_usage().map(Sent::Usage));
+                .extend(self.client.take_usage(1).map(Sent::Usage));
         }
 
         fn read(&mut self) {
@@ -233,7 +235,7 @@ mod tests {
                 self.client.grant(grant);
             }
             self.requests
-                .extend(self.client.take_usage().map(Sent::Usage));
+                .extend(self.client.take_usage(1).map(Sent::Usage));
         }
 
         fn settle(&mut self) {
@@ -280,9 +282,9 @@ mod tests {
                 used = rng
                     .choice([used.saturating_add(1 << 30), 0, u64::MAX])
                     .unwrap_or(0);
-                let has_nested = false;
+                let waiting = Waiting::Nothing;
                 model.requests.push_back(match rng.bool() {
-                    true => Sent::Usage(Usage { used, has_nested }),
+                    true => Sent::Usage(Usage { used, waiting }),
                     false => Sent::Request(rng.usize(..MAX_COST)),
                 });
                 model.read();
@@ -294,13 +296,16 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn idle_client_loses_its_grown_window_but_can_still_send() {
+    async fn idle_client_loses_its_grown_window_only_when_memory_is_short() {
         let mut model = Model::new();
         model.send(MAX_COST);
         model.settle();
         let mut cx = Context::from_waker(Waker::noop());
         assert_eq!(model.server.poll_idle(&mut cx), None);
         assert!(model.server.reservation.bytes() > 0);
+        sleep(2 * IDLE_INTERVAL).await;
+        assert_eq!(model.server.poll_idle(&mut cx), None, "memory is plentiful");
+        let _others = Reservation::new(model.server.reservation.budget(), 30 << 20);
         sleep(2 * IDLE_INTERVAL).await;
         model.grants.extend(model.server.poll_idle(&mut cx));
         model.settle();

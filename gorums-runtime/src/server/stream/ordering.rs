@@ -40,6 +40,8 @@ struct Registered {
     end: CancellationToken,
     /// Cancelled once the stream starts no more handlers.
     released: CancellationToken,
+    /// Whether a nested call has waited on the stream before the stream had its turn.
+    has_nested: bool,
 }
 
 /// A stream's entry in [`NamedClients`], removed on drop. It is also the stream's place in the order, so that the place does
@@ -83,6 +85,7 @@ impl NamedClients {
             number,
             end: end.clone(),
             released: released.clone(),
+            has_nested: false,
         });
         Ok(Arc::new(StreamEntry {
             clients: self.clone(),
@@ -109,6 +112,28 @@ impl StreamEntry {
             .take_while(|it| it.number < self.stream.number)
             .find(|it| !it.released.is_cancelled())
             .map(|it| it.released.clone())
+    }
+
+    /// Records that a nested call is waiting for the client's older streams.
+    pub(super) fn mark_nested(&self) {
+        let mut clients = self.clients.0.lock();
+        let streams = clients
+            .get_mut(&self.stream.client)
+            .into_iter()
+            .flat_map(|it| &mut it.streams);
+        for own in streams.filter(|it| it.number == self.stream.number) {
+            own.has_nested = true;
+        }
+    }
+
+    /// Returns whether a nested call on a newer stream of the client is waiting for this stream.
+    pub(super) fn holds_up_nested(&self) -> bool {
+        let clients = self.clients.0.lock();
+        let mut streams = clients
+            .get(&self.stream.client)
+            .into_iter()
+            .flat_map(|it| &it.streams);
+        streams.any(|it| it.number > self.stream.number && it.has_nested)
     }
 
     /// Returns whether the client has opened a newer stream.

@@ -13,7 +13,7 @@ use super::dispatch::{Call, HandlerSlot};
 use super::handler_limit::HandlerLimit;
 use super::head_of_line::BlockingDetector;
 use super::intake::Intake;
-use super::ordering::OrderingGuard;
+use super::ordering::{OrderingGuard, StreamEntry};
 use super::overload::BacklogOverload;
 use super::released::ReleasedHandlers;
 use super::state::{Event, SessionState};
@@ -57,6 +57,8 @@ pub(super) struct Scheduler {
     pending_ordering: Option<BoxFuture<'static, OrderingGuard>>,
     /// Held while this stream may start handlers. Only named clients have one.
     ordering: Option<OrderingGuard>,
+    /// Whether a nested call on a newer stream of the client is waiting for this one.
+    holds_up_nested: bool,
     /// The index of the method that the last request called.
     pub(super) last_method: usize,
     pub(super) burst: HandlerBurst,
@@ -205,24 +207,40 @@ impl Scheduler {
     #[inline]
     pub(super) fn check_blocking(
         &mut self,
+        entry: Option<&StreamEntry>,
         cx: &mut task::Context<'_>,
     ) -> Option<(u64, &'static MethodDescriptor, Option<usize>)> {
+        if self.pending_ordering.is_some() && self.has_nested() {
+            entry.inspect(|it| it.mark_nested());
+        }
         let waiting = self.backlog.len();
         let current = self.current.as_ref().filter(|_| waiting > 0);
-        let holder = current.map(|running| &running.context);
-        let blocking = self.blocking.check(holder, waiting, cx);
-        if blocking.is_stalled && self.has_nested() && self.running + 1 >= self.max_handlers() {
-            let is_caller = holder.is_some_and(Context::has_called);
-            let callers = self.released.count(Context::has_called) + usize::from(is_caller);
-            if callers > 0 && current?.context.poll_released(cx).is_ready() {
-                self.limit.record_stall(callers);
-                cx.waker().wake_by_ref();
-            }
+        let blocking = self
+            .blocking
+            .check(current.map(|it| &it.context), waiting, cx);
+        if blocking.is_stalled && self.raise_limit(entry, cx) {
+            cx.waker().wake_by_ref();
         }
-        let running = current.filter(|_| blocking.is_news)?;
+        let running = self.current.as_ref().filter(|_| blocking.is_news)?;
         let is_released = running.context.poll_released(cx).is_ready();
         let limit = is_released.then(|| self.max_handlers());
         Some((running.encoder.number, running.context.method(), limit))
+    }
+
+    /// Raises the handler limit of a stalled stream, if that keeps a nested call from starting. Returns whether it did.
+    #[cold]
+    fn raise_limit(&mut self, entry: Option<&StreamEntry>, cx: &mut task::Context<'_>) -> bool {
+        let current = self.current.as_ref().map(|it| &it.context);
+        let Some(current) = current.filter(|it| it.poll_released(cx).is_ready()) else {
+            return false;
+        };
+        if !self.has_nested() {
+            self.holds_up_nested = entry.is_some_and(StreamEntry::holds_up_nested);
+            return self.holds_up_nested;
+        }
+        let callers = self.released.count(Context::has_called) + usize::from(current.has_called());
+        self.limit.record_stall(callers);
+        callers > 0
     }
 
     /// Checks the capacity of the reply queue. If it is full, the task is woken when that changes.
@@ -234,10 +252,10 @@ impl Scheduler {
         });
     }
 
-    /// Returns whether a call of a handler at the client is waiting, here or for credit.
+    /// Returns whether a call of a handler at the client is waiting: here, for credit, or on a newer stream.
     #[inline]
     fn has_nested(&self) -> bool {
-        self.backlog.has_nested() || self.intake.has_nested()
+        self.backlog.has_nested() || self.intake.has_nested() || self.holds_up_nested
     }
 
     #[inline]

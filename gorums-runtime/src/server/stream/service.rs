@@ -224,8 +224,12 @@ impl NodeStreams {
             None if is_lowered => 0,
             _ => link.unwrap_or_default().window,
         };
-        let credit = (support == Support::Credit)
-            .then(|| Grantor::new(memory, link.unwrap_or_default(), max_overflow));
+        let mut link = link.unwrap_or_default();
+        if self.decompressor.is_enabled() {
+            // Credit counts the uncompressed size.
+            link.window = link.window.max(limits.backlog_bytes);
+        }
+        let credit = (support == Support::Credit).then(|| Grantor::new(memory, link, max_overflow));
         let max_message_bytes = self.shared.max_message_size.max_bytes();
         Intake::new(
             &memory.account(Purpose::Requests),

@@ -27,7 +27,7 @@ use crate::util::{Panicked, PollOnWake, Reservation};
 use crate::wire::{
     BLOCKED_NOTICE, CANCEL, CREDIT, CallNumber, FLUSH, FLUSH_NAME, FOLLOWS, FROM_SERVER, Grant,
     KEEP_ALIVE, MessageHeader, MessageReader, MethodName, Payload, Queue, Received, ReplyTo,
-    StreamMessage, Usage,
+    StreamMessage, Usage, Waiting,
 };
 
 /// Max steps before the session yields to other tasks. Most requests take two.
@@ -148,7 +148,9 @@ impl Session {
                     .note_waiting(&mut scheduler.reported_backlog, scheduler.backlog.len());
                 match polled {
                     Poll::Pending => {
-                        if let Some((number, method, limit)) = scheduler.check_blocking(cx) {
+                        if let Some((number, method, limit)) =
+                            scheduler.check_blocking(self.ordering.as_deref(), cx)
+                        {
                             self.notify_blocked(number, method, limit);
                         }
                         end.as_mut().poll(cx).map(Ok)
@@ -371,7 +373,9 @@ impl Session {
                     .as_mut()
                     .zip(Usage::decode(&message))
                 {
-                    usage.has_nested &= self.serves_calls();
+                    if !self.serves_calls() {
+                        usage.waiting = Waiting::Nothing;
+                    }
                     credit.record_usage(usage);
                 }
             }

@@ -1,0 +1,237 @@
+//! Reads the messages of a plain gRPC request within the memory budget.
+//!
+//! tonic 0.14 allocates a message's buffer as soon as it knows the length, and keeps it until the call ends. So the messages are
+//! assembled here. tonic sees an empty message in place of each, and the decoder takes the real one from the [`CallMemory`].
+
+use std::convert::Infallible;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use bytes::{Buf, Bytes};
+use futures::FutureExt;
+use http::{HeaderMap, HeaderValue};
+use http_body::Frame;
+use tonic::body::Body;
+use tonic::codec::CompressionEncoding;
+use tonic::{Status, Streaming};
+
+use super::memory::{Admission, CallMemory};
+use crate::rpc::AnyCodec;
+use crate::server::limits::PolledFrame;
+use crate::wire::{PREFIX_BYTES, decode_prefix};
+
+const EMPTY_MESSAGE: &[u8] = &[0; PREFIX_BYTES];
+
+/// The charge of a compressed message between its admission and its decompression, unless the size limit is lower.
+const PROVISIONAL_BYTES: usize = 4 * 1024 * 1024;
+
+/// A reader that takes each message from a request body once its call has memory for it.
+pub(crate) struct Assembler {
+    memory: CallMemory,
+    encoding: Option<CompressionEncoding>,
+    max_bytes: usize,
+    stage: Stage,
+    is_first: bool,
+    /// The wait that precedes the current stage.
+    admission: Option<Admission>,
+    /// The current message so far, with its prefix.
+    message: Vec<u8>,
+    /// The input after that.
+    rest: Bytes,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Prefix,
+    /// The message has this size with its prefix.
+    Payload(usize),
+    Decompression,
+    /// The handler has the message.
+    Delivered,
+}
+
+impl Assembler {
+    pub(crate) fn new(memory: CallMemory, headers: &HeaderMap, max_bytes: usize) -> Self {
+        Self {
+            memory,
+            encoding: headers.get("grpc-encoding").and_then(encoding_of),
+            max_bytes,
+            stage: Stage::Prefix,
+            is_first: true,
+            admission: None,
+            message: Vec::new(),
+            rest: Bytes::new(),
+        }
+    }
+
+    pub(super) fn memory(&self) -> CallMemory {
+        self.memory.clone()
+    }
+
+    /// Reads the `body` of a call with one request, which stays charged until the [`CallMemory`] is dropped.
+    pub(crate) fn single(self, body: Body) -> Body {
+        Body::new(SingleRequest(self, body))
+    }
+
+    /// Returns the next frame for tonic. `next` polls the body.
+    pub(crate) fn poll_frame(
+        &mut self,
+        cx: &mut Context<'_>,
+        mut next: impl FnMut(&mut Context<'_>) -> PolledFrame,
+    ) -> PolledFrame {
+        loop {
+            if let Some(admission) = &mut self.admission {
+                let admitted = ready!(admission.poll_unpin(cx));
+                self.admission = None;
+                admitted.map_err(|_| Status::unavailable("the server is shutting down"))??;
+            }
+            let len = match self.stage {
+                Stage::Prefix => PREFIX_BYTES,
+                Stage::Payload(len) => len,
+                Stage::Decompression => {
+                    return Poll::Ready(Some(self.decompress().map(|it| self.deliver(it))));
+                }
+                Stage::Delivered => {
+                    (self.stage, self.is_first) = (Stage::Prefix, false);
+                    self.memory.release(self.rest.len());
+                    continue;
+                }
+            };
+            if self.fill(len) {
+                if let Some(message) = self.advance() {
+                    return Poll::Ready(Some(Ok(self.deliver(message))));
+                }
+                continue;
+            }
+            match ready!(next(cx)?).map(Frame::into_data) {
+                Some(Ok(data)) => self.rest = data,
+                Some(Err(trailers)) if self.message.is_empty() => {
+                    return Poll::Ready(Some(Ok(trailers)));
+                }
+                // The caller can tell a reset from a truncated message.
+                None => return Poll::Ready(None),
+                Some(Err(_)) => return Poll::Ready(Some(Err(truncated()))),
+            }
+        }
+    }
+
+    /// Returns an error if the input has ended within a message.
+    pub(crate) fn check_end(&self) -> Result<(), Status> {
+        if self.message.is_empty() {
+            Ok(())
+        } else {
+            Err(truncated())
+        }
+    }
+
+    /// Moves input to the message until that has `len` bytes. Returns whether it has.
+    fn fill(&mut self, len: usize) -> bool {
+        let missing = len - self.message.len();
+        if self.message.capacity() < len {
+            self.message.reserve_exact(missing);
+        }
+        let moved = missing.min(self.rest.len());
+        self.message.extend_from_slice(&self.rest[..moved]);
+        self.rest.advance(moved);
+        if self.rest.is_empty() {
+            // An exhausted `Bytes` still owns its buffer.
+            self.rest = Bytes::new();
+        }
+        if moved < missing && self.stage != Stage::Prefix {
+            self.memory.expect(missing - moved);
+        }
+        moved == missing
+    }
+
+    /// Ends the current stage, whose bytes have arrived. Returns the message if it is ready.
+    fn advance(&mut self) -> Option<Bytes> {
+        let (flag, len) = decode_prefix(&self.message).unwrap_or_default();
+        match self.stage {
+            // tonic words the error.
+            Stage::Prefix if len > self.max_bytes => self.stage = Stage::Decompression,
+            Stage::Prefix => {
+                self.stage = Stage::Payload(PREFIX_BYTES + len);
+                self.memory.charge(self.rest.len());
+                if len > self.rest.len() && self.memory.has_arrived() {
+                    self.memory.charge(len);
+                } else if len > self.rest.len() {
+                    self.admission = self.memory.reserve(len, self.is_first);
+                }
+            }
+            _ if flag == 0 => {
+                return Some(Bytes::from(std::mem::take(&mut self.message)).slice(PREFIX_BYTES..));
+            }
+            _ => {
+                self.stage = Stage::Decompression;
+                let bytes = len.max(PROVISIONAL_BYTES).min(self.max_bytes);
+                self.admission = self.memory.reserve(bytes, self.is_first);
+            }
+        }
+        None
+    }
+
+    /// Decodes the message with a tonic decoder of its own, so that no buffer outlives it.
+    fn decompress(&mut self) -> Result<Bytes, Status> {
+        let body = Once(Some(std::mem::take(&mut self.message).into()));
+        let mut decoder =
+            Streaming::new_request(AnyCodec, body, self.encoding, Some(self.max_bytes));
+        let message = decoder.message().now_or_never().transpose()?;
+        message.flatten().ok_or_else(truncated)
+    }
+
+    fn deliver(&mut self, message: Bytes) -> Frame<Bytes> {
+        self.stage = Stage::Delivered;
+        self.memory.charge(message.len() + self.rest.len());
+        self.memory.put_message(message);
+        Frame::data(Bytes::from_static(EMPTY_MESSAGE))
+    }
+}
+
+fn truncated() -> Status {
+    Status::internal("the request ended in the middle of a message")
+}
+
+/// Parses `grpc-encoding`. tonic has already rejected unsupported values.
+pub(super) fn encoding_of(name: &HeaderValue) -> Option<CompressionEncoding> {
+    match name.as_bytes() {
+        #[cfg(feature = "gzip")]
+        b"gzip" => Some(CompressionEncoding::Gzip),
+        #[cfg(feature = "zstd")]
+        b"zstd" => Some(CompressionEncoding::Zstd),
+        _ => None,
+    }
+}
+
+/// The body of a call with one request. Like tonic, it ignores further messages.
+struct SingleRequest(Assembler, Body);
+
+impl http_body::Body for SingleRequest {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> PolledFrame {
+        let Self(assembler, body) = self.get_mut();
+        let mut next = |cx: &mut Context<'_>| Pin::new(&mut *body).poll_frame(cx);
+        if assembler.stage == Stage::Delivered {
+            let frame = ready!(next(cx)?);
+            return Poll::Ready(frame.map(|it| Ok(it.map_data(|_| Bytes::new()))));
+        }
+        let frame = ready!(assembler.poll_frame(cx, next));
+        Poll::Ready(frame.or_else(|| assembler.check_end().err().map(Err)))
+    }
+}
+
+/// A body of one frame.
+struct Once(Option<Bytes>);
+
+impl http_body::Body for Once {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        Poll::Ready(self.0.take().map(|data| Ok(Frame::data(data))))
+    }
+}
