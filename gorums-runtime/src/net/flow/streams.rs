@@ -22,6 +22,10 @@ pub(super) const THROTTLED_WINDOW_BYTES: i64 = 1024;
 /// The smallest window of a throttled stream that is being read.
 const MIN_STEP_BYTES: i64 = 16 * 1024;
 
+/// The number of unread frames at which a connection is throttled even if memory is plentiful, because h2 never returns their
+/// memory.
+const MAX_UNREAD_FRAMES: usize = 32 * 1024;
+
 /// The limit on the overhead of a throttled connection's unread frames, while the budget is exhausted.
 const MAX_FRAME_OVERHEAD_BYTES: usize = 4 * 1024 * 1024;
 
@@ -227,7 +231,7 @@ impl Streams {
         writer: &Waker,
         shared_window: impl FnOnce() -> usize,
     ) {
-        if self.is_throttled || self.initial < self.h2_initial || self.reservation.is_full() {
+        if self.is_throttled || self.initial < self.h2_initial || self.is_full() {
             self.shared_window = shared_window() as i64;
             self.adapt(output);
             self.writer = self.is_throttled.then(|| writer.clone());
@@ -249,6 +253,11 @@ impl Streams {
         }
     }
 
+    #[inline]
+    fn is_full(&self) -> bool {
+        self.unread_frames > MAX_UNREAD_FRAMES || self.reservation.is_full()
+    }
+
     /// Starts or ends the throttle, and announces the initial window that goes with that.
     #[cold]
     fn adapt(&mut self, output: &mut Vec<u8>) {
@@ -256,8 +265,10 @@ impl Streams {
         let is_settled = self
             .changed_at
             .is_none_or(|at| at.elapsed() >= MIN_THROTTLE_TIME);
-        let may_open = is_settled && account.bytes() < account.max_bytes() / 2;
-        if !self.is_throttled && account.is_full() {
+        let may_open = is_settled
+            && account.bytes() < account.max_bytes() / 2
+            && self.unread_frames < MAX_UNREAD_FRAMES / 2;
+        if !self.is_throttled && self.is_full() {
             (self.is_throttled, self.overrun) = (true, 0);
             self.open.values_mut().for_each(|it| it.wanted = 0);
         }
