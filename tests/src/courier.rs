@@ -89,6 +89,13 @@ impl CourierReplica for Courier {
             ctx.release();
         }
         let call = |node| CourierNode::new(node).call(Parcel::default());
+        let other_member = || {
+            let members = ctx.configuration().expect("a member");
+            members
+                .node(ctx.peer().expect("a member"))
+                .expect("a member")
+                .clone()
+        };
         match request.task() {
             Task::Answer => {}
             Task::Wait | Task::Release => self.gate.pass().await,
@@ -97,9 +104,13 @@ impl CourierReplica for Courier {
             Task::CallBack => drop(call(ctx.caller().expect("it serves").clone()).await?),
             Task::Forward => {
                 sleep(Duration::from_millis(100)).await;
-                let members = ctx.configuration().expect("a member");
-                let other = members.node(ctx.peer().expect("a member"));
-                call(other.expect("a member").clone()).await?;
+                call(other_member()).await?;
+            }
+            Task::Acknowledge => {
+                sleep(Duration::from_millis(5)).await;
+                CourierNode::new(other_member())
+                    .post(Parcel::default())
+                    .await?;
             }
         }
         self.ended.fetch_add(1, Ordering::Relaxed);

@@ -211,3 +211,41 @@ async fn calls_to_a_client_that_wait_for_credit_survive_ageing() {
         .await
         .expect("none is rejected");
 }
+
+#[tokio::test(start_paused = true)]
+async fn members_whose_ordered_handlers_post_to_each_other_finish() {
+    const MESSAGES: usize = 100;
+    let courier = Courier::default();
+    let router = small_backlog(&courier);
+    let members = systems(2, move |_| router.clone())
+        .await
+        .expect("they start");
+    members.connected().await;
+    for (from, to) in [(1, 2), (2, 1)] {
+        let other = members
+            .system(NodeId::new(from))
+            .manager()
+            .node(NodeId::new(to));
+        let other = CourierNode::new(other.expect("a member"));
+        tokio::spawn(async move {
+            for _ in 0..MESSAGES {
+                other
+                    .post(parcel(Task::Acknowledge, MIB))
+                    .await
+                    .expect("it is sent");
+            }
+        });
+    }
+    courier.until_ended(4 * MESSAGES).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn window_beyond_the_backlog_holds_small_messages_by_their_size_on_the_wire() {
+    let router = small_backlog(&Courier::default());
+    let host = Host::start(Server::new(router).window_size(MIB));
+    let (_manager, node) = host.client(|it| it).await;
+    let posts = (0..16_000).map(|_| node.post(parcel(Task::Wait, 16)).into_future());
+    soon("the messages", try_join_all(posts))
+        .await
+        .expect("they fit");
+}

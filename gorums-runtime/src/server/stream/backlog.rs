@@ -10,6 +10,9 @@ use crate::server::limits::StreamLimits;
 use crate::util::Reservation;
 use crate::wire::{Payload, RawMetadata};
 
+/// The size of a request on the wire apart from its payload and metadata, if its method has a short name.
+const HEADER_BYTES: usize = 32;
+
 /// Capacity that an empty backlog retains.
 const MAX_RETAINED_REQUESTS: usize = 1024;
 
@@ -40,7 +43,9 @@ pub(super) struct Backlog {
     queued: VecDeque<QueuedRequest>,
     /// Charges the requests to the address's backlog budget.
     reservation: Reservation,
-    /// The size at which the backlog was found full, unless it has had room since.
+    /// The size of the requests on the wire.
+    wire_bytes: usize,
+    /// That size when the backlog was found full, unless it has had room since.
     full_at: Option<usize>,
     /// The number of queued nested calls.
     nested: usize,
@@ -59,6 +64,11 @@ impl QueuedRequest {
             payload: Bytes::copy_from_slice(payload.bytes()),
             timer,
         }
+    }
+
+    /// Returns the request's approximate size on the wire.
+    fn wire_size(&self) -> usize {
+        HEADER_BYTES + self.payload.len() + self.request.entries.len()
     }
 
     /// Returns the request's memory use in bytes.
@@ -106,10 +116,10 @@ impl Backlog {
         self.has_room()
     }
 
-    /// Returns how far the backlog has grown beyond its limits. Requests that have credit are accepted regardless.
+    /// Returns how far the backlog has grown beyond its limits, in bytes on the wire.
     pub(super) fn overflow(&mut self) -> usize {
         let is_full = !self.ensure_capacity();
-        let bytes = self.bytes();
+        let bytes = self.wire_bytes;
         let full_at = self.full_at.map_or(bytes, |at| at.min(bytes));
         self.full_at = is_full.then_some(full_at);
         self.full_at.map_or(0, |at| bytes - at)
@@ -132,7 +142,7 @@ impl Backlog {
 
     pub(super) fn push(&mut self, queued: QueuedRequest) {
         if self.full_at.is_none() && !self.has_room() {
-            self.full_at = Some(self.bytes());
+            self.full_at = Some(self.wire_bytes);
         }
         self.count(&queued);
         self.queued.push_back(queued);
@@ -190,12 +200,14 @@ impl Backlog {
     fn count(&mut self, queued: &QueuedRequest) {
         self.reservation
             .set(self.reservation.bytes() + queued.size());
+        self.wire_bytes += queued.wire_size();
         self.nested += usize::from(queued.request.is_nested);
     }
 
     fn uncount(&mut self, queued: &QueuedRequest) {
         self.reservation
             .set(self.reservation.bytes() - queued.size());
+        self.wire_bytes -= queued.wire_size();
         self.nested -= usize::from(queued.request.is_nested);
     }
 

@@ -52,6 +52,12 @@ impl BlockingDetector {
         self.checks >= CHECKS_BEFORE_LOG
     }
 
+    /// Returns whether no handler has started for several checks.
+    #[inline]
+    pub(super) fn is_stalled(&self) -> bool {
+        self.checks >= CHECKS_BEFORE_STALL
+    }
+
     /// Runs a check if one is due, and schedules the next. `holder` blocks `waiting` requests.
     /// Call this before the stream's task goes idle.
     #[inline]
@@ -82,7 +88,7 @@ impl BlockingDetector {
                 if is_news {
                     self.notified = waiting;
                 }
-                let is_stalled = self.checks >= CHECKS_BEFORE_STALL;
+                let is_stalled = self.is_stalled();
                 Blocking {
                     is_news,
                     is_stalled,

@@ -97,11 +97,22 @@ impl Intake {
     }
 
     /// Returns a new limit for the client, if one is due. Call this before the task goes idle.
+    ///
+    /// `awaits_peer` tells whether the stream has stalled on a handler that has made a call. If a message of a handler at the
+    /// client is waiting too, each may be waiting for the other, so only memory limits the backlog.
     #[inline]
-    pub(super) fn grant(&mut self, backlog: &mut Backlog, cx: &mut Context<'_>) -> Option<Grant> {
+    pub(super) fn grant(
+        &mut self,
+        backlog: &mut Backlog,
+        awaits_peer: bool,
+        cx: &mut Context<'_>,
+    ) -> Option<Grant> {
         let has_room = self.credit.as_ref()?.is_due() && self.has_memory(backlog, cx);
         let credit = self.credit.as_mut()?;
-        let raised = has_room.then(|| credit.grant(backlog.overflow())).flatten();
+        let may_deadlock = awaits_peer && credit.has_nested();
+        let raised = has_room
+            .then(|| credit.grant(if may_deadlock { 0 } else { backlog.overflow() }))
+            .flatten();
         credit.poll_idle(cx).or(raised)
     }
 }

@@ -23,7 +23,7 @@ use crate::rpc::MethodDescriptor;
 use crate::server::handler::{Context, ReplyEncoder, SlowPollDetector, reply, timed_poll};
 use crate::server::limits::{Orphans, StreamLimits};
 use crate::util::{Panicked, Reservation, catch_panic, delayable};
-use crate::wire::{GrpcFrame, Queue};
+use crate::wire::{Grant, GrpcFrame, Queue};
 
 /// The memory that a released handler is charged for its task and context.
 const HANDLER_BYTES: usize = 2048;
@@ -269,6 +269,17 @@ impl Scheduler {
         let current = self.current.as_ref().map_or(0, |it| it.request_bytes);
         self.intake
             .charge(self.backlog.bytes() + current + partial_bytes);
+    }
+
+    /// Returns a new limit for the client's credit, if one is due. Call this before the task goes idle.
+    #[inline]
+    pub(super) fn grant(&mut self, cx: &mut task::Context<'_>) -> Option<Grant> {
+        if !self.state.may_take_requests() {
+            return None;
+        }
+        let current = self.current.as_ref().filter(|_| self.blocking.is_stalled());
+        let awaits_peer = current.is_some_and(|it| it.context.has_called());
+        self.intake.grant(&mut self.backlog, awaits_peer, cx)
     }
 
     /// Returns whether to read on. `partial_bytes` have arrived of the next message, which must be completed to be of use.

@@ -138,9 +138,7 @@ impl Session {
                 let polled = self.poll(requests, scheduler, cx);
                 scheduler.slow_polls.stop();
                 scheduler.charge(requests.partial_bytes());
-                if scheduler.state.may_take_requests()
-                    && let Some(grant) = scheduler.intake.grant(&mut scheduler.backlog, cx)
-                {
+                if let Some(grant) = scheduler.grant(cx) {
                     self.send_grant(grant);
                 }
                 self.shared
