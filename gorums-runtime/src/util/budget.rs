@@ -36,6 +36,8 @@ pub(crate) struct MemoryBudget {
 pub(crate) enum Purpose {
     /// Requests leave an eighth of the budget to replies, because handling them must not fail for lack of memory.
     Requests,
+    /// Data that arrives before a handler asks for it. It gets less room, so that it cannot crowd out the data that handlers need.
+    Unread,
     Replies,
     /// The growth of a window. Short links gain little from it, so they leave most of the room to long ones.
     Window {
@@ -85,6 +87,7 @@ impl MemoryBudget {
         let for_requests = self.free().saturating_sub(self.limit / 8);
         match purpose {
             Purpose::Requests => for_requests.saturating_mul(2).max(MIN_SHARE_BYTES),
+            Purpose::Unread => (for_requests / 2).max(MIN_SHARE_BYTES),
             Purpose::Replies => (self.free() / 2).max(MIN_SHARE_BYTES),
             Purpose::Window { is_long } => {
                 let max = self.limit / if is_long { 4 } else { 16 };
@@ -336,6 +339,7 @@ mod tests {
     fn greedy_accounts_stay_within_the_budget_and_each_gets_its_share() {
         let purposes = [
             Purpose::Requests,
+            Purpose::Unread,
             Purpose::Replies,
             Purpose::Window { is_long: true },
             Purpose::Window { is_long: false },
@@ -344,7 +348,7 @@ mod tests {
             let mut rng = fastrand::Rng::with_seed(seed);
             let memory = Arc::new(MemoryBudget::new(128 * MIB));
             let mut accounts: Vec<_> = (0..rng.usize(1..40))
-                .map(|_| Reservation::new(&memory.account(purposes[rng.usize(..4)]), 0))
+                .map(|_| Reservation::new(&memory.account(purposes[rng.usize(..5)]), 0))
                 .collect();
             let max_used = 128 * MIB + accounts.len() * 2 * MIN_SHARE_BYTES;
             for _ in 0..200 {

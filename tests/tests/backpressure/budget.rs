@@ -12,7 +12,8 @@ use tests::streaming::transfer_client::TransferClient;
 use tests::streaming::transfer_gorums::TransferReplicaServer;
 use tests::transfer::{Replica, chunk};
 use tests::{on_both, soon};
-use tokio::time::sleep;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
 use tonic::codec::CompressionEncoding::Gzip;
 
 use crate::SECOND;
@@ -190,4 +191,23 @@ async fn compressed_requests_count_with_their_decompressed_size() {
     soon("the calls", try_join_all(calls))
         .await
         .expect("none fails");
+}
+
+#[tokio::test(start_paused = true)]
+async fn unread_uploads_leave_room_for_the_requests_of_running_handlers() {
+    let host = Host::start(Server::new(Courier::default().router()).memory_budget(4 * BUDGET));
+    let (manager, _) = host.client(|it| it).await;
+    let client = CourierClient::new(manager.nodes().next().expect("a node").channel());
+    let mut uploads = JoinSet::new();
+    for mut client in vec![client.clone(); 16] {
+        let parcels = stream::repeat(parcel(Task::Answer, MIB / 4));
+        uploads.spawn(async move { client.upload(parcels).await });
+    }
+    sleep(10 * SECOND).await;
+    let start = Instant::now();
+    let call = async |mut client: CourierClient<_>| client.call(parcel(Task::Work, MIB / 4)).await;
+    try_join_all(vec![client; 20].into_iter().map(call))
+        .await
+        .expect("they succeed");
+    assert!(start.elapsed() < SECOND / 10, "{:?}", start.elapsed());
 }

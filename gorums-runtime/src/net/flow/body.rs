@@ -42,9 +42,13 @@ impl InboundStreams {
         }
     }
 
-    /// Returns the connection's account. The connection is throttled while that is full.
-    pub(crate) fn account(&self) -> Arc<ByteBudget> {
-        Arc::clone(self.streams.lock().reservation.budget())
+    /// Returns the connection's accounts for unread data and for admitted messages. It is throttled while either is full.
+    pub(crate) fn accounts(&self) -> (Arc<ByteBudget>, Arc<ByteBudget>) {
+        let streams = self.streams.lock();
+        (
+            Arc::clone(streams.reservation.budget()),
+            Arc::clone(&streams.messages),
+        )
     }
 
     /// Returns how long the readers of [expected](StreamWindow::expect) data have received none. Only calls of this method

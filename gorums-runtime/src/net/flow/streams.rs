@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::FRAME_BYTES;
 use crate::net::io::{DEFAULT_WINDOW_BYTES, push_initial_window, push_window_update};
-use crate::util::{MemoryBudget, Purpose, Reservation};
+use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation};
 
 /// The initial window of a throttled stream. Small requests fit into it, and so does the length of a larger one.
 pub(super) const THROTTLED_WINDOW_BYTES: i64 = 1024;
@@ -68,6 +68,8 @@ pub(super) struct Streams {
     stalled_since: Option<Instant>,
     /// Charges the unread data.
     pub(super) reservation: Reservation,
+    /// The account of the connection's plain gRPC messages, from their admission until their handlers are done with them.
+    pub(super) messages: Arc<ByteBudget>,
     memory: Arc<MemoryBudget>,
     pub(super) is_long: Option<bool>,
 }
@@ -83,6 +85,8 @@ struct Stream {
     granted: i64,
     /// The end of the message that the reader has memory for.
     expected: i64,
+    /// Whether the reader announces its messages in that way.
+    is_announcing: bool,
     /// The position up to which a throttled peer may send.
     wanted: i64,
     /// Whether the reader is waiting for data.
@@ -109,10 +113,11 @@ impl Streams {
             unread_bytes: 0,
             unread_frames: 0,
             peak_frames: 0,
-            spare: Reservation::new(&memory.account(Purpose::Requests), 0),
+            spare: Reservation::new(&memory.account(Purpose::Unread), 0),
             overrun: 0,
             stalled_since: None,
-            reservation: Reservation::new(&memory.account(Purpose::Requests), 0),
+            reservation: Reservation::new(&memory.account(Purpose::Unread), 0),
+            messages: memory.account(Purpose::Requests),
             memory: Arc::clone(memory),
             is_long: None,
         }
@@ -255,18 +260,21 @@ impl Streams {
 
     #[inline]
     fn is_full(&self) -> bool {
-        self.unread_frames > MAX_UNREAD_FRAMES || self.reservation.is_full()
+        self.unread_frames > MAX_UNREAD_FRAMES
+            || self.reservation.is_full()
+            || self.messages.is_full()
     }
 
     /// Starts or ends the throttle, and announces the initial window that goes with that.
     #[cold]
     fn adapt(&mut self, output: &mut Vec<u8>) {
-        let account = self.reservation.budget();
+        let has_room = |account: &ByteBudget| account.bytes() < account.max_bytes() / 2;
         let is_settled = self
             .changed_at
             .is_none_or(|at| at.elapsed() >= MIN_THROTTLE_TIME);
         let may_open = is_settled
-            && account.bytes() < account.max_bytes() / 2
+            && has_room(self.reservation.budget())
+            && has_room(&self.messages)
             && self.unread_frames < MAX_UNREAD_FRAMES / 2;
         if !self.is_throttled && self.is_full() {
             (self.is_throttled, self.overrun) = (true, 0);
@@ -338,6 +346,7 @@ impl Streams {
     /// Records that the reader has memory for `bytes` more.
     pub(super) fn expect(&mut self, id: u32, bytes: usize) {
         if let Some(stream) = self.open.get_mut(&id) {
+            stream.is_announcing = true;
             stream.expected = stream.consumed + bytes as i64;
         }
     }
@@ -392,8 +401,13 @@ impl Streams {
 impl Stream {
     /// Extends the throttled window of a stream that is being read, once half of it is used. Returns whether it has grown.
     fn want_more(&mut self, step: i64) -> bool {
-        // The window starts small, because the reader may turn down the first message.
-        let step = step.min(self.consumed).max(THROTTLED_WINDOW_BYTES);
+        // A reader that announces its messages may turn down the first one, so its window starts small.
+        let max = if self.is_announcing {
+            self.consumed
+        } else {
+            step
+        };
+        let step = step.min(max).max(THROTTLED_WINDOW_BYTES);
         let position = self.consumed.max(self.expected);
         let is_low = !self.is_ended && self.wanted < position + step / 2;
         if is_low {

@@ -206,7 +206,8 @@ impl PlainCall {
             context,
             self.memory
                 .as_ref()
-                .map_or(message, CallMemory::take_message),
+                .and_then(CallMemory::take_message)
+                .unwrap_or(message),
         )
     }
 
@@ -227,11 +228,7 @@ impl PlainCall {
         mark_bulk(request.extensions_mut());
         let ServerShared { quotas, limits, .. } = &*self.shared;
         let quota = quotas.quota(address(request.extensions()), limits);
-        let ahead = ReadAhead::new(
-            *limits,
-            quota,
-            self.memory.as_ref().map(CallMemory::account),
-        );
+        let ahead = ReadAhead::new(*limits, quota, self.memory.as_ref().map(CallMemory::unread));
         RequestStream::take(
             request,
             ahead,

@@ -52,6 +52,7 @@ enum Stage {
 
 impl Assembler {
     pub(crate) fn new(memory: CallMemory, headers: &HeaderMap, max_bytes: usize) -> Self {
+        memory.expect(0);
         Self {
             memory,
             encoding: headers.get("grpc-encoding").and_then(encoding_of),
@@ -202,7 +203,7 @@ pub(super) fn encoding_of(name: &HeaderValue) -> Option<CompressionEncoding> {
     }
 }
 
-/// The body of a call with one request. Like tonic, it ignores further messages.
+/// The body of a call with one request. It ignores any data after that.
 struct SingleRequest(Assembler, Body);
 
 impl http_body::Body for SingleRequest {

@@ -22,8 +22,12 @@ impl<M: Method> Decoder for RequestDecoder<M> {
     type Error = Status;
 
     fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<M::Request>, Status> {
-        match &self.0 {
-            Some(memory) => decode_catching_panic::<M>(memory.take_message()).map(Some),
+        match self.0.as_ref().map(CallMemory::take_message) {
+            Some(Some(message)) => decode_catching_panic::<M>(message).map(Some),
+            // After an error, tonic 0.14 asks for the same message again.
+            Some(None) => Err(Status::invalid_argument(
+                "an earlier request did not decode",
+            )),
             None => decode_catching_panic::<M>(buffer).map(Some),
         }
     }

@@ -23,6 +23,7 @@ const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub(crate) struct MemoryQueues {
     account: Arc<ByteBudget>,
+    unread: Arc<ByteBudget>,
     inbound: InboundStreams,
     /// Set if the peer is a gorums-rs client.
     is_direct: Arc<Flag>,
@@ -41,8 +42,10 @@ struct Queue {
 
 impl MemoryQueues {
     pub(crate) fn new(inbound: &InboundStreams, is_direct: &Arc<Flag>) -> Self {
+        let (unread, account) = inbound.accounts();
         Self {
-            account: inbound.account(),
+            account,
+            unread,
             inbound: inbound.clone(),
             is_direct: Arc::clone(is_direct),
             queues: [(); 2].map(|()| Queue {
@@ -97,9 +100,9 @@ impl CallMemory {
         }))
     }
 
-    /// Returns the account of the call's connection.
-    pub(crate) fn account(&self) -> &Arc<ByteBudget> {
-        &self.0.queues.account
+    /// Returns the account for the unread data of the call's connection.
+    pub(crate) fn unread(&self) -> &Arc<ByteBudget> {
+        &self.0.queues.unread
     }
 
     /// Returns whether the client has sent the whole request. Reading it then takes no more memory.
@@ -163,7 +166,7 @@ impl CallMemory {
     }
 
     /// Returns the message for which the [`Assembler`](super::Assembler) has just passed an empty one to tonic.
-    pub(crate) fn take_message(&self) -> Bytes {
-        self.0.state.lock().message.take().unwrap_or_default()
+    pub(crate) fn take_message(&self) -> Option<Bytes> {
+        self.0.state.lock().message.take()
     }
 }

@@ -360,13 +360,16 @@ impl ReadAhead {
         if !self.bytes.is_empty() && (is_full || self.reservation.is_full()) {
             return Err(Overflow);
         }
+        let capacity = self.bytes.capacity();
         self.bytes.extend_from_slice(data);
         if data.len() >= SMALL_FRAME_BYTES {
             self.large += data.len();
         }
         self.reservation.set(self.bytes.len());
-        self.memory
-            .set(self.memory.bytes().max(self.bytes.capacity()));
+        // The part that the handler has read is freed only when the buffer moves.
+        if self.bytes.capacity() != capacity {
+            self.memory.set(self.bytes.capacity());
+        }
         Ok(())
     }
 }
