@@ -16,7 +16,7 @@ use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, NodeId, Serv
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::{DiskConfiguration, DiskReplica, DiskReplicaServer};
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 use tonic::{Code, Status};
 
 pub(crate) const MS: Duration = Duration::from_millis(1);
@@ -52,6 +52,10 @@ pub(crate) struct State {
     pub(crate) notes: usize,
     /// Replaces the plain mutex in front of the disk.
     pub(crate) semaphore: Option<Semaphore>,
+    /// Whether a handler replies as soon as it has the semaphore, and leaves the disk work to a task.
+    pub(crate) writes_behind: bool,
+    /// The time before which no handler starts its work.
+    pub(crate) stalled_until: Option<Instant>,
 }
 
 #[derive(Clone, Default)]
@@ -70,6 +74,10 @@ impl Replica {
             .requests
             .push((Instant::now(), ctx.remaining()));
         self.state().jobs.push(job);
+        let stalled_until = self.state().stalled_until;
+        if let Some(end) = stalled_until {
+            sleep_until(end).await;
+        }
         let release_for = self.state().release_for;
         if !release_for.is_zero() {
             ctx.release();
@@ -85,6 +93,14 @@ impl Replica {
         if job.disk_ms > 0 {
             let semaphore = self.state().semaphore.clone();
             let _disk = match semaphore {
+                Some(semaphore) if self.state().writes_behind => {
+                    let held = (semaphore.acquire(ctx).await?, ctx.clone());
+                    tokio::spawn(async move {
+                        sleep(job.disk_ms * MS).await;
+                        drop(held);
+                    });
+                    return Ok(job);
+                }
                 Some(semaphore) => Either::Left(semaphore.acquire(ctx).await?),
                 None => Either::Right(self.disk.lock().await),
             };

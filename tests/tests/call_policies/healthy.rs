@@ -179,3 +179,16 @@ async fn pause_in_a_slow_bulk_load_fails_only_the_calls_that_it_delays() {
         0
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn permit_that_outlives_a_timely_reply_causes_no_skips() {
+    for transport in [Transport::NodeStream, Transport::Grpc] {
+        for (width, disk_ms) in [(2, 400), (4, 220), (9, 105)] {
+            let cluster = Cluster::start(transport, [10; 3]).with_semaphores();
+            (0..3).for_each(|index| cluster.replica(index).writes_behind = true);
+            let [disk] = client(&cluster, SECOND).await;
+            let read = |_| spawn(disk.read(Job { disk_ms, ..EMPTY }).majority().start());
+            assert_eq!(closed_loop(100, width, read).await, [], "{width} at a time");
+        }
+    }
+}

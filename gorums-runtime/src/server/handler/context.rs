@@ -108,6 +108,7 @@ struct ContextState {
     timer: HandlerTimer,
     /// Whether the handler has made a call of its own.
     has_called: AtomicBool,
+    has_returned: AtomicBool,
     /// Present for one-way calls.
     one_way: OnceLock<OneWay>,
 }
@@ -220,6 +221,7 @@ impl Context {
         inner.handler_timeout.take();
         inner.abandoned = CancelFlag::default();
         inner.has_called = AtomicBool::new(false);
+        inner.has_returned = AtomicBool::new(false);
         inner.slot = Some(DispatchSlot::default());
         Some(self)
     }
@@ -494,6 +496,16 @@ impl Context {
     pub(crate) fn has_called(&self) -> bool {
         self.state.has_called.load(Ordering::Relaxed)
     }
+
+    #[inline]
+    pub(crate) fn record_return(&self) {
+        self.state.has_returned.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether the handler has returned, so that its remaining tasks cannot delay the reply.
+    pub(crate) fn has_returned(&self) -> bool {
+        self.state.has_returned.load(Ordering::Relaxed)
+    }
 }
 
 impl ContextState {
@@ -511,6 +523,7 @@ impl ContextState {
             requests: None,
             timer: HandlerTimer::default(),
             has_called: AtomicBool::new(false),
+            has_returned: AtomicBool::new(false),
             one_way: OnceLock::new(),
         }
     }

@@ -40,6 +40,8 @@ pub(crate) struct Waiter {
 pub(crate) struct Turn {
     waiter: Waiter,
     started_at: Instant,
+    /// Whether the reply was sent before the turn ended. Such a turn is no expiry, however long it lasts.
+    pub(super) is_answered: bool,
 }
 
 #[derive(Debug, Default)]
@@ -89,7 +91,11 @@ impl Waiter {
 
 impl Turn {
     pub(crate) fn new(waiter: Waiter, started_at: Instant) -> Self {
-        Self { waiter, started_at }
+        Self {
+            waiter,
+            started_at,
+            is_answered: false,
+        }
     }
 }
 
@@ -139,9 +145,11 @@ impl OverloadRule {
     }
 
     /// Ends a turn. A request that reaches its deadline in the queue has a turn of no length.
-    pub(crate) fn finish(&mut self, Turn { waiter, started_at }: Turn, now: Instant) {
+    pub(crate) fn finish(&mut self, turn: Turn, now: Instant) {
+        let (waiter, started_at) = (turn.waiter, turn.started_at);
         let (class, timeout) = (waiter.class(), waiter.timeout);
-        let is_expired = waiter.deadline <= now && waiter.is_delayed(started_at);
+        let is_expired =
+            !turn.is_answered && waiter.deadline <= now && waiter.is_delayed(started_at);
         if is_expired {
             let suspected = || State::Suspected(Period::first(now));
             self.classes.entry(class).or_insert_with(suspected);

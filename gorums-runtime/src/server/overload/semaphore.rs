@@ -46,15 +46,19 @@ debug_fields!(Semaphore, |it| {
 
 /// A permit of a [`Semaphore`]. Dropping it admits the next request.
 ///
-/// It borrows nothing, so it can move into a blocking task.
+/// It borrows nothing, so it can move into a blocking task. It may outlive the handler, and the time after the reply
+/// does not count as a missed deadline.
 #[must_use = "the permit is released when it is dropped"]
 pub struct SemaphorePermit {
     rule: Arc<Mutex<OverloadRule>>,
-    turn: Option<Turn>,
+    turn: Option<(Turn, Context)>,
     _permit: OwnedSemaphorePermit,
 }
 
-debug_fields!(SemaphorePermit, |it| (it.turn));
+debug_fields!(SemaphorePermit, |it| (it
+    .turn
+    .as_ref()
+    .map(|(turn, _)| turn)));
 
 impl Semaphore {
     /// Creates a semaphore that lets `permits` handlers use the resource at a time. A value of 0 counts as 1.
@@ -94,11 +98,19 @@ impl Semaphore {
             () = context.cancelled(), if !context.is_one_way() => return Err(self.abandon(context, waiter)),
             permit = Arc::clone(&self.permits).acquire_owned() => permit.expect("it is never closed"),
         };
+        let waiter = waiter.filter(|_| !context.has_returned());
         let turn = waiter.map(|waiter| self.rule.lock().admit(waiter, Instant::now()));
-        Ok(self.grant(permit, turn.transpose()?))
+        Ok(self.grant(
+            permit,
+            turn.transpose()?.map(|turn| (turn, context.clone())),
+        ))
     }
 
-    fn grant(&self, permit: OwnedSemaphorePermit, turn: Option<Turn>) -> SemaphorePermit {
+    fn grant(
+        &self,
+        permit: OwnedSemaphorePermit,
+        turn: Option<(Turn, Context)>,
+    ) -> SemaphorePermit {
         SemaphorePermit {
             rule: Arc::clone(&self.rule),
             turn,
@@ -109,7 +121,7 @@ impl Semaphore {
     /// Records that a call was cancelled in the queue, and returns its status.
     fn abandon(&self, context: &Context, waiter: Option<Waiter>) -> Status {
         let now = Instant::now();
-        if let Some(waiter) = waiter.filter(|it| it.deadline <= now) {
+        if let Some(waiter) = waiter.filter(|it| it.deadline <= now && !context.has_returned()) {
             self.rule
                 .lock()
                 .finish(Turn::new(waiter, waiter.deadline), now);
@@ -126,7 +138,8 @@ impl Semaphore {
 
 impl Drop for SemaphorePermit {
     fn drop(&mut self) {
-        if let Some(turn) = self.turn {
+        if let Some((mut turn, context)) = self.turn.take() {
+            turn.is_answered = context.has_returned();
             self.rule.lock().finish(turn, Instant::now());
         }
     }

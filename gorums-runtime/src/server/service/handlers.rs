@@ -242,7 +242,9 @@ where
     let call = context.clone();
     call.serve(async move {
         let replica = replicas.of(&context)?;
-        outcome(function.call(&*replica, &context, arguments).await)
+        let output = function.call(&*replica, &context, arguments).await;
+        context.record_return();
+        outcome(output)
     })
 }
 
