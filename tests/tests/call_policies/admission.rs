@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
 use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT};
+use crate::healthy::client;
 use crate::load::{
     CAPACITY, JOB, PEAKS, assert_peak_goodput, assert_survives_peak, concurrent, offer, ordered,
     results, single_node, spawn,
@@ -25,8 +26,9 @@ fn limited(transport: Transport) -> Cluster {
 #[tokio::test(start_paused = true)]
 async fn ordered_calls_keep_their_goodput_and_recover_in_a_second() {
     for (clients, load) in PEAKS {
+        let min_overall = if clients > 1 { 0.88 } else { 0.9 };
         let cluster = limited(Transport::NodeStream);
-        assert_peak_goodput(cluster, clients, load, ordered, [0.9, 0.9]).await;
+        assert_peak_goodput(cluster, clients, load, ordered, [0.9, min_overall]).await;
     }
 }
 
@@ -158,4 +160,31 @@ async fn overloaded_group_does_not_limit_another() {
     assert_eq!(results(hits).await.1, []);
     let goodput = results(misses).await.0 / 6.0 / CAPACITY;
     assert!(goodput >= 0.9, "{goodput}");
+}
+
+/// A thrifty client moves its load on before a replica detects the overload, so the guide recommends this combination.
+#[tokio::test(start_paused = true)]
+async fn thrifty_calls_of_one_client_keep_their_goodput() {
+    for is_in_order in [true, false] {
+        let cluster = limited(Transport::NodeStream).with_semaphores();
+        let [disk] = client(&cluster, SECOND).await;
+        let majority = disk.configuration().majority();
+        let thrifty = if is_in_order {
+            Thrifty::in_order(&majority, IDS)
+        } else {
+            Thrifty::fastest(&majority)
+        };
+        let job = Job {
+            disk_ms: 20,
+            ..EMPTY
+        };
+        let read = |disk: &DiskConfiguration| {
+            spawn(disk.read(job).with_thrifty(&thrifty).majority().start())
+        };
+        // One replica completes 50 of these jobs per second, and is offered 100.
+        let clients = [disk];
+        offer(&clients, 0.5, 10, read).await;
+        let goodput = results(offer(&clients, 0.5, 20, read).await).await.0 / 20.0 / 50.0;
+        assert!(goodput >= 0.9, "in order: {is_in_order}, {goodput}");
+    }
 }

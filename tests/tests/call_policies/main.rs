@@ -10,6 +10,7 @@ mod load;
 mod observers;
 mod overload;
 mod quorums;
+mod recovery;
 mod rest;
 mod retries;
 mod shutdown;

@@ -27,15 +27,15 @@ async fn limited(
     let (manager, disk) = cluster.connect().await;
     let clients = [disk.with_options(CallOptions::new().with_timeout(SECOND))];
     let mut calls = Vec::new();
-    // The replicas do nothing but wait, so they are idle as soon as the calls have timed out.
+    // The replicas do nothing but wait, so they are idle before the limit is lifted.
     for delay_ms in (0..3000).step_by(10) {
-        (0..3).for_each(|index| cluster.replica(index).release_for = delay_ms * MS);
+        (0..3).for_each(|index| cluster.replica(index).release_for = delay_ms.min(1010) * MS);
         calls.push(call(&clients[0]));
         sleep(20 * MS).await;
     }
     assert_ne!(failures(calls).await, 0);
     (0..3).for_each(|index| cluster.replica(index).release_for = Duration::ZERO);
-    sleep(3 * SECOND).await;
+    sleep(500 * MS).await;
     cluster.take_request_counts();
     (0..3).for_each(|index| cluster.replica(index).jobs.clear());
     let [disk] = clients;

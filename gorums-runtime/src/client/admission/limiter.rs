@@ -3,29 +3,38 @@
 //! A growing queue has a signature: answers get late, and then they turn into timeouts. Only that sequence starts a limit,
 //! and only if calls that start after the first timeout run out of time too, which they do not after a burst or a stall.
 //! A dead quorum or a pause lacks the late answers, a slow method lacks the timeouts, and a method that always has both is
-//! never healthy in between. Latencies are shares of each call's own timeout.
+//! never healthy in between. Only answers and timeouts prolong a limit, never the calls that it holds back.
+//!
+//! A *latency* is a share of the call's own timeout. A *delay* is 0 at the [`Baseline`], and 1 at the timeout.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The latency towards which a limit steers the answers.
+use super::baseline::Baseline;
+
+/// A limit steers the answers towards this latency, or towards [`MIN_TARGET_DELAY`] if that is later.
 const TARGET_LATENCY: f64 = 0.5;
-/// An answer is late if it is closer to the timeout than to the usual latency, or if it is beyond this.
-const MAX_TIMELY_LATENCY: f64 = 0.9;
-/// The weight of an answer in the usual latency.
-const USUAL_LATENCY_WEIGHT: f64 = 1.0 / 64.0;
+const MIN_TARGET_DELAY: f64 = 1.0 / 3.0;
+/// An answer with a higher delay is late.
+const MAX_TIMELY_DELAY: f64 = 0.5;
+/// An answer without a sign of a queue raises the limit to at least this multiple of the usual calls in flight.
+const HEADROOM: f64 = 1.5;
+/// A call waits for at most this fraction (1/n) of its timeout.
+const WAIT_DIVISOR: u32 = 3;
+/// An answer with a higher delay is a sign of a queue.
+const MAX_QUIET_DELAY: f64 = 0.125;
+/// The lateness that a few answers that are barely late do not add up to.
+const MIN_LATENESS: f64 = 0.125;
 /// After a timeout, late answers count again only after this many answers in a row.
 const HEALTHY_RUN_CALLS: u32 = 16;
 /// The number of timeouts, net of answers, that a slow tail of the latencies does not produce by chance.
 const MIN_TIMED_OUT_CALLS: u32 = 6;
 /// The number of timeouts after which a limit ends if there is no sign of a queue.
 const QUIET_TIMEOUTS: u32 = 4;
-/// An answer with a higher latency is a sign of a queue.
-const MAX_QUIET_LATENCY: f64 = 0.125;
 /// The growth of the limit per round trip at the target. It evens out the shares of the clients.
 const INCREASE_CALLS: f64 = 0.25;
-/// The number of timeouts for which a limit lasts if it is not needed, or does not help.
+/// The number of timeouts for which a limit lasts if it does not help.
 const LEASE_TIMEOUTS: u32 = 10;
 /// The number of timeouts after which a limit ends in any case, so that a mistaken one cannot stay.
 const MAX_LIFETIME_TIMEOUTS: u32 = 64;
@@ -34,8 +43,8 @@ const MAX_LIFETIME_TIMEOUTS: u32 = 64;
 #[derive(Debug, Default)]
 pub(super) struct Limiter {
     in_flight: u32,
-    /// A moving average of the answers without a limit.
-    usual_latency: f64,
+    /// Learns only while there is no limit.
+    baseline: Baseline,
     /// The recent late answers minus the timely ones, weighted by their distance from the threshold.
     lateness: f64,
     /// The recent timeouts minus the answers.
@@ -50,28 +59,41 @@ pub(super) struct Limiter {
 
 #[derive(Debug)]
 struct Limit {
-    calls: f64,
+    /// `None` after a timeout's length without a sign of a queue. The next sign needs no new detection.
+    calls: Option<f64>,
     /// The timeout of the call that started the limit.
     timeout: Duration,
     started_at: Instant,
     renewed_at: Instant,
-    /// The time of the latest sign of a queue: a call without room, a slow answer or a timeout.
+    /// The time of the latest sign of a queue: a delayed answer or a timeout.
     busy_at: Instant,
 }
 
 impl Limit {
+    fn is_stale(&self, now: Instant) -> bool {
+        now - self.busy_at > self.timeout
+    }
+
     fn has_ended(&self, now: Instant) -> bool {
         now - self.busy_at > self.timeout.saturating_mul(QUIET_TIMEOUTS)
             || now - self.renewed_at > self.timeout.saturating_mul(LEASE_TIMEOUTS)
             || now - self.started_at > self.timeout.saturating_mul(MAX_LIFETIME_TIMEOUTS)
     }
 
-    /// Changes the limit by `calls`. A decrease starts from the calls in flight, because the rest of the limit is unused.
-    fn adjust(&mut self, calls: f64, in_flight: u32) {
-        if calls < 0.0 {
-            self.calls = self.calls.min(f64::from(in_flight + 2));
+    /// Records a sign of a queue, and scales the limit. By Little's law, a round trip of answers scales it to the target.
+    fn adjust(&mut self, latency_over_target: f64, in_flight: u32, now: Instant) {
+        let mut calls = self.calls.unwrap_or(f64::from(in_flight + 1));
+        let change = 1.0 - latency_over_target + INCREASE_CALLS / calls;
+        // A decrease starts from the calls in flight, because the rest of the limit is unused.
+        if change < 0.0 {
+            calls = calls.min(f64::from(in_flight + 2));
         }
-        self.calls = (self.calls + calls).max(1.0);
+        calls = (calls + change).max(1.0);
+        (self.calls, self.busy_at) = (Some(calls), now);
+        // If answers are slow even one at a time, this client's calls are not the cause.
+        if calls >= 2.0 {
+            self.renewed_at = now;
+        }
     }
 }
 
@@ -82,40 +104,46 @@ impl Limiter {
         if self.in_flight == 0 {
             self.timeouts = 0;
         }
-        if let Some(limit) = &mut self.limit
-            && f64::from(self.in_flight + 1) > limit.calls
-        {
-            limit.busy_at = now;
-            // If answers are slow even one at a time, this client's calls are not the cause.
-            if limit.calls >= 2.0 {
-                limit.renewed_at = now;
-            }
-            return false;
+        match &mut self.limit {
+            None => self.baseline.record_call(self.in_flight + 1, now),
+            // An idle client knows nothing about the queue any more.
+            Some(limit) if self.in_flight == 0 && limit.is_stale(now) => limit.calls = None,
+            Some(Limit {
+                calls: Some(calls), ..
+            }) if f64::from(self.in_flight + 1) > *calls => return false,
+            Some(_) => {}
         }
         self.in_flight += 1;
         true
     }
 
+    /// Returns how long a call may wait for room, and still be answered in time.
+    pub(super) fn max_wait(&self, timeout: Duration) -> Duration {
+        (timeout / WAIT_DIVISOR).min(timeout.mul_f64((1.0 - self.baseline.latency()) / 2.0))
+    }
+
     /// Ends a call that was decided by replies or errors, after this share of its timeout.
-    pub(super) fn record_answer(&mut self, latency: f64, now: Instant) {
+    pub(super) fn record_answer(&mut self, latency: f64, timeout: Duration, now: Instant) {
         self.in_flight -= 1;
         self.timeouts = self.timeouts.saturating_sub(1);
         self.until_healthy = self.until_healthy.saturating_sub(1);
-        let excess = latency - self.usual_latency.midpoint(1.0).min(MAX_TIMELY_LATENCY);
-        if excess < 0.0 || self.until_healthy == 0 {
-            let max = f64::from(self.in_flight) * TARGET_LATENCY;
-            self.lateness = (self.lateness + excess).clamp(0.0, max);
+        let baseline = self.baseline.latency();
+        let delay = ((latency - baseline) / (1.0 - baseline)).max(0.0);
+        if delay < MAX_TIMELY_DELAY || self.until_healthy == 0 {
+            let max = f64::from(self.in_flight) * MAX_TIMELY_DELAY;
+            self.lateness = (self.lateness + delay - MAX_TIMELY_DELAY).clamp(0.0, max);
         }
         match &mut self.limit {
-            // By Little's law, a round trip of such answers scales the limit to the target.
-            Some(limit) => {
-                if latency > MAX_QUIET_LATENCY {
-                    limit.busy_at = now;
-                }
-                let change = 1.0 - latency / TARGET_LATENCY + INCREASE_CALLS / limit.calls;
-                limit.adjust(change, self.in_flight);
+            None => self.baseline.record_answer(latency, timeout, now),
+            Some(limit) if delay <= MAX_QUIET_DELAY => {
+                let usual = f64::from(self.baseline.in_flight()) * HEADROOM;
+                let calls = limit.calls.filter(|_| !limit.is_stale(now));
+                limit.calls = calls.map(|calls| usual.max(calls + 1.0));
             }
-            None => self.usual_latency += (latency - self.usual_latency) * USUAL_LATENCY_WEIGHT,
+            Some(limit) => {
+                let target = TARGET_LATENCY.max(baseline + (1.0 - baseline) * MIN_TARGET_DELAY);
+                limit.adjust(latency / target, self.in_flight, now);
+            }
         }
     }
 
@@ -130,13 +158,12 @@ impl Limiter {
             && self.timeouts >= MIN_TIMED_OUT_CALLS.max(self.in_flight / 2);
         self.until_healthy = HEALTHY_RUN_CALLS;
         if let Some(limit) = &mut self.limit {
-            limit.busy_at = now;
-            limit.adjust(-1.0, self.in_flight);
-        } else if self.lateness > 0.0 && is_lasting {
+            limit.adjust(1.0 / TARGET_LATENCY, self.in_flight, now);
+        } else if self.lateness > MIN_LATENESS && is_lasting {
             self.lateness = 0.0;
             // The nodes may still work on the calls that timed out. One call at a time finds out when they are done.
             self.limit = Some(Limit {
-                calls: 1.0,
+                calls: Some(1.0),
                 timeout,
                 started_at: now,
                 renewed_at: now,
@@ -161,9 +188,10 @@ mod tests {
     fn timed_out(latencies: impl IntoIterator<Item = f64>, now: Instant) -> Limiter {
         let mut limiter = Limiter::default();
         assert!((0..10).all(|_| limiter.acquire(now)));
-        for latency in latencies {
+        for (index, latency) in (0..).zip(latencies) {
+            let now = now + TIMEOUT * index / 200;
             assert!(limiter.acquire(now));
-            limiter.record_answer(latency, now);
+            limiter.record_answer(latency, TIMEOUT, now);
         }
         limiter.record_timeout(TIMEOUT, now - 2 * TIMEOUT);
         (1..10).for_each(|_| limiter.record_timeout(TIMEOUT, now));
@@ -183,23 +211,30 @@ mod tests {
         assert!(timed_out([0.7; 1000], now).limit.is_none());
     }
 
+    /// Keeps a limit full, with one answer of this latency per timeout. Returns the number of timeouts until it ends.
+    fn lifetime(latency: f64) -> Option<u32> {
+        let start = Instant::now() + 2 * TIMEOUT;
+        let mut limiter = timed_out(rising(), start);
+        (0..100).find(|count| {
+            let now = start + TIMEOUT * *count;
+            let is_open = (0..1000).all(|_| limiter.acquire(now));
+            limiter.record_answer(latency, TIMEOUT, now);
+            is_open
+        })
+    }
+
+    #[test]
+    fn answers_without_a_delay_lift_the_limit() {
+        assert_eq!(lifetime(0.1), Some(3));
+    }
+
     #[test]
     fn limit_that_does_not_help_ends_after_its_lease() {
-        let now = Instant::now() + 2 * TIMEOUT;
-        let mut limiter = timed_out(rising(), now);
-        assert!(limiter.acquire(now));
-        assert!((0..=LEASE_TIMEOUTS).all(|count| !limiter.acquire(now + TIMEOUT * count)));
-        assert!(limiter.acquire(now + TIMEOUT * (LEASE_TIMEOUTS + 1)));
+        assert_eq!(lifetime(0.9), Some(LEASE_TIMEOUTS + 1));
     }
 
     #[test]
     fn needed_limit_ends_after_its_lifetime() {
-        let now = Instant::now() + 2 * TIMEOUT;
-        let mut limiter = timed_out(rising(), now);
-        assert!(limiter.acquire(now));
-        limiter.record_answer(0.0, now);
-        assert!(limiter.acquire(now) && limiter.acquire(now));
-        assert!((0..=MAX_LIFETIME_TIMEOUTS).all(|count| !limiter.acquire(now + TIMEOUT * count)));
-        assert!(limiter.acquire(now + TIMEOUT * (MAX_LIFETIME_TIMEOUTS + 1)));
+        assert_eq!(lifetime(0.4), Some(MAX_LIFETIME_TIMEOUTS + 1));
     }
 }

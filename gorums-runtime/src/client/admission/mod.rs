@@ -1,5 +1,6 @@
 //! Admission control: delays or sheds calls at the client when their destination is overloaded.
 
+mod baseline;
 mod limiter;
 mod order;
 mod queue;

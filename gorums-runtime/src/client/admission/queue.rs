@@ -12,8 +12,6 @@ use super::limiter::Limiter;
 use crate::rpc::{CallOutcome, Deadline, DeadlineTimer};
 use crate::util::Mutex;
 
-/// A call waits for at most this fraction (1/n) of its timeout. The limit aims at another half for the answer.
-const WAIT_DIVISOR: u32 = 3;
 /// The number of calls of one class that may wait. Further calls are shed at once.
 const MAX_WAITING_CALLS: usize = 4096;
 
@@ -70,7 +68,7 @@ impl Queue {
         if state.places >= MAX_WAITING_CALLS {
             return Verdict::Shed;
         }
-        let ticket = ticket();
+        let (ticket, max_wait) = (ticket(), state.limiter.max_wait(timeout));
         state.places += 1;
         state.waiting.insert(ticket, None);
         drop(state);
@@ -78,7 +76,7 @@ impl Queue {
             queue,
             ticket,
             timeout,
-            max_wait: Deadline::at(now + timeout / WAIT_DIVISOR).timer(),
+            max_wait: Deadline::at(now + max_wait).timer(),
         })
     }
 
@@ -167,7 +165,7 @@ impl Drop for Permit {
             DeadlineExceeded => limiter.record_timeout(self.timeout, now),
             // An answer beyond the timeout has waited for its caller, not for the nodes.
             Decided | Answered | Incomplete | Failed if latency <= 1.0 => {
-                limiter.record_answer(latency, now)
+                limiter.record_answer(latency, self.timeout, now)
             }
             _ => limiter.release(),
         });

@@ -638,9 +638,10 @@ impl ManagerBuilder {
     /// server [skips late requests](crate::server::Semaphore) instead, which works in more cases.
     ///
     /// There is no limit until answers get late and calls then keep timing out for longer than one
-    /// timeout. From then on, and until the queue has been gone for four timeouts, the manager
-    /// limits the number of concurrent calls, so that they take about half of their timeout. A call
-    /// over the limit waits in order, for up to a third of its timeout. After that it is *shed*: it fails
+    /// timeout. From then on, and until the queue has been gone for one timeout, the manager limits the
+    /// number of concurrent calls, so that they take about half of their timeout, or a little more than
+    /// their usual latency if that is higher. A call over the limit waits in order, for up to a third of
+    /// its timeout. After that it is *shed*: it fails
     /// with `ResourceExhausted` (a quorum call with
     /// [`Overloaded`](crate::errors::QuorumCallErrorKind::Overloaded)), and its `may_be_handled()` is
     /// `false`. Enable it on all clients of a cluster.
