@@ -242,9 +242,9 @@ async fn members_whose_ordered_handlers_post_to_each_other_finish() {
 #[tokio::test(start_paused = true)]
 async fn window_beyond_the_backlog_holds_small_messages_by_their_size_on_the_wire() {
     let router = small_backlog(&Courier::default());
-    let host = Host::start(Server::new(router).window_size(MIB));
+    let host = Host::start(Server::new(router).window_size(4 * MIB));
     let (_manager, node) = host.client(|it| it).await;
-    let posts = (0..16_000).map(|_| node.post(parcel(Task::Wait, 16)).into_future());
+    let posts = (0..64_000).map(|_| node.post(parcel(Task::Wait, 16)).into_future());
     soon("the messages", try_join_all(posts))
         .await
         .expect("they fit");
