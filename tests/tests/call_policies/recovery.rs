@@ -106,3 +106,24 @@ async fn reads_do_not_displace_bursts_of_writes_after_a_slowdown() {
         sleep(SECOND).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn batches_are_not_shed_after_a_pause() {
+    for handlers in &HANDLERS[3..] {
+        let cluster = cluster();
+        let clients = client(&cluster, SECOND).await;
+        let batches = async |seconds| {
+            let mut calls = Vec::new();
+            for _ in 0..2 * seconds {
+                calls.extend((0..20).map(|_| read(&clients[0], handlers)));
+                sleep(SECOND / 2).await;
+            }
+            calls
+        };
+        batches(10).await;
+        let end = Some(Instant::now() + 3 * SECOND);
+        (0..3).for_each(|index| cluster.replica(index).stalled_until = end);
+        batches(3).await;
+        assert_eq!(failures(batches(5).await).await, 0, "{handlers:?}");
+    }
+}

@@ -6,6 +6,8 @@ use tokio::time::Instant;
 
 /// A period lasts for one timeout, and for at least this many answers.
 const MIN_ANSWERS: u32 = 8;
+/// The number of timeouts after which a period that is not steady is given up.
+const MAX_TIMEOUTS: u32 = 4;
 /// A period is steady if its calls exceed its answers by at most this fraction (1/n).
 const GROWTH_DIVISOR: u32 = 4;
 /// The rise of the baseline per period. A queue that grows faster than this does not become usual.
@@ -70,6 +72,9 @@ impl Baseline {
             if period.max_latency <= max {
                 self.in_flight = period.max_in_flight;
             }
+        } else if now - period.started_at < timeout.saturating_mul(MAX_TIMEOUTS) {
+            // The rest of a batch may still be in flight.
+            return;
         }
         self.period = None;
     }

@@ -24,8 +24,6 @@ const HEADROOM: f64 = 1.5;
 const WAIT_DIVISOR: u32 = 3;
 /// An answer with a higher delay is a sign of a queue.
 const MAX_QUIET_DELAY: f64 = 0.125;
-/// The lateness that a few answers that are barely late do not add up to.
-const MIN_LATENESS: f64 = 0.125;
 /// After a timeout, late answers count again only after this many answers in a row.
 const HEALTHY_RUN_CALLS: u32 = 16;
 /// The number of timeouts, net of answers, that a slow tail of the latencies does not produce by chance.
@@ -35,7 +33,7 @@ const QUIET_TIMEOUTS: u32 = 4;
 /// The growth of the limit per round trip at the target. It evens out the shares of the clients.
 const INCREASE_CALLS: f64 = 0.25;
 /// The number of timeouts for which a limit lasts if it does not help.
-const LEASE_TIMEOUTS: u32 = 10;
+const LEASE_TIMEOUTS: u32 = 16;
 /// The number of timeouts after which a limit ends in any case, so that a mistaken one cannot stay.
 const MAX_LIFETIME_TIMEOUTS: u32 = 64;
 
@@ -159,7 +157,7 @@ impl Limiter {
         self.until_healthy = HEALTHY_RUN_CALLS;
         if let Some(limit) = &mut self.limit {
             limit.adjust(1.0 / TARGET_LATENCY, self.in_flight, now);
-        } else if self.lateness > MIN_LATENESS && is_lasting {
+        } else if self.lateness > 0.0 && is_lasting {
             self.lateness = 0.0;
             // The nodes may still work on the calls that timed out. One call at a time finds out when they are done.
             self.limit = Some(Limit {

@@ -119,7 +119,8 @@ impl Pacer {
         self.ceiling += i64::from(bytes);
     }
 
-    /// Returns the increment of the next WINDOW_UPDATE frame, once a quarter of the window is used.
+    /// Returns the increment of the next WINDOW_UPDATE frame, once a sixteenth of the window is used. Senders give each
+    /// increment to one stream, so large ones would make a small call wait long for its turn.
     #[inline]
     pub(super) fn update(&mut self) -> Option<u32> {
         let base = self.sizer.min_bytes() as i64;
@@ -136,7 +137,7 @@ impl Pacer {
             return None;
         }
         let size = (self.size() as i64).min(self.ceiling);
-        let increment = Some(size - self.window).filter(|it| *it > size / 4);
+        let increment = Some(size - self.window).filter(|it| *it > size / 16);
         self.window += increment.unwrap_or(0);
         if let Some(reservation) = &mut self.reservation {
             let growth = (self.window.min(size) - base).max(0) as usize;
