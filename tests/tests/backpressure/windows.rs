@@ -129,3 +129,24 @@ async fn round_trip_of_a_second_is_filled() {
     let time = time_burst(&node, 200).await;
     assert!(time < 22 * SECOND, "{time:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn uploads_that_wait_their_turn_do_not_slow_the_one_that_is_read() {
+    const UPLOADS: usize = 20;
+    const MEGABYTES: usize = 20;
+    let courier = Courier::default();
+    courier.gate.open();
+    let link = Link::new()
+        .with_rate(8 * 100 * MIB as u64)
+        .with_delay(SECOND / 40);
+    let host = Host::behind(link, Server::new(courier.router()).memory_budget(256 * MIB));
+    let (manager, _) = host.client(|it| it).await;
+    let client = CourierClient::new(manager.nodes().next().expect("a node").channel());
+    let start = Instant::now();
+    let uploads = vec![client; UPLOADS].into_iter().map(async |mut client| {
+        let parcels = futures::stream::repeat(parcel(Task::Answer, MIB / 16));
+        client.upload(parcels.take(16 * MEGABYTES)).await
+    });
+    try_join_all(uploads).await.expect("they succeed");
+    assert!(start.elapsed() < 10 * SECOND, "{:?}", start.elapsed());
+}

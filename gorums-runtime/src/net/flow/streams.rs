@@ -56,6 +56,8 @@ pub(super) struct Streams {
     due: Vec<u32>,
     /// The connection's task, while the connection is throttled.
     writer: Option<Waker>,
+    /// The number of readers that are waiting for data.
+    starved: usize,
     unread_bytes: usize,
     unread_frames: usize,
     /// The most frames that were unread at once. h2 keeps the memory for those until the connection closes.
@@ -110,6 +112,7 @@ impl Streams {
             shared_window: 0,
             due: Vec::new(),
             writer: None,
+            starved: 0,
             unread_bytes: 0,
             unread_frames: 0,
             peak_frames: 0,
@@ -156,6 +159,8 @@ impl Streams {
         if stream.received < stream.expected {
             self.stalled_since = None;
         }
+        // A reader that still wants data polls again.
+        self.starved -= usize::from(std::mem::take(&mut stream.is_starved));
         stream.received += len as i64;
         stream.unread_frames += 1;
         let beyond = (stream.received - self.initial - stream.granted).min(len as i64);
@@ -311,7 +316,12 @@ impl Streams {
 
     /// Returns the window of a throttled stream that is being read.
     fn step(&self) -> i64 {
-        (self.shared_window / self.open.len().max(1) as i64).max(MIN_STEP_BYTES)
+        // A reader may stop at any time and leave its window full, so an exhausted budget must allow for all streams.
+        let sharers = match self.memory.is_exhausted() {
+            true => self.open.len(),
+            false => self.starved,
+        };
+        (self.shared_window / sharers.max(1) as i64).max(MIN_STEP_BYTES)
     }
 
     /// Hands a stream to its reader. Returns `false`, and forgets the stream, if it has arrived whole and is too small to matter.
@@ -357,6 +367,7 @@ impl Streams {
     pub(super) fn read(&mut self, id: u32, len: Option<usize>) -> Option<Waker> {
         let step = self.is_throttled.then(|| self.step());
         let stream = self.open.get_mut(&id)?;
+        self.starved = self.starved + usize::from(len.is_none()) - usize::from(stream.is_starved);
         stream.is_starved = len.is_none();
         if let Some(len @ 1..) = len.filter(|_| stream.unread_frames > 0) {
             stream.unread_frames -= 1;
@@ -381,6 +392,7 @@ impl Streams {
         if let Some(stream) = self.open.remove(&id) {
             self.unread_bytes -= (stream.received - stream.consumed) as usize;
             self.unread_frames -= stream.unread_frames;
+            self.starved -= usize::from(stream.is_starved);
             if stream.received < stream.expected {
                 self.stalled_since = None;
             }

@@ -18,6 +18,9 @@ const CHECKS_BEFORE_STALL: u32 = 3;
 /// The check at which a blocking handler is logged, one second after the first.
 const CHECKS_BEFORE_LOG: u32 = 11;
 
+/// The check from which a deadlock is likelier than a slow peer, five seconds after the first.
+const CHECKS_BEFORE_DEADLOCK: u32 = 51;
+
 /// Monitor for the handler in a stream's dispatch slot. That handler deadlocks if it waits, through a peer, for a
 /// request queued behind it.
 #[derive(Debug, Default)]
@@ -52,10 +55,10 @@ impl BlockingDetector {
         self.checks >= CHECKS_BEFORE_LOG
     }
 
-    /// Returns whether no handler has started for several checks.
+    /// Returns whether the handler has blocked the stream for so long that it may be deadlocked.
     #[inline]
-    pub(super) fn is_stalled(&self) -> bool {
-        self.checks >= CHECKS_BEFORE_STALL
+    pub(super) fn suspects_deadlock(&self) -> bool {
+        self.checks >= CHECKS_BEFORE_DEADLOCK
     }
 
     /// Runs a check if one is due, and schedules the next. `holder` blocks `waiting` requests.
@@ -88,7 +91,7 @@ impl BlockingDetector {
                 if is_news {
                     self.notified = waiting;
                 }
-                let is_stalled = self.is_stalled();
+                let is_stalled = self.checks >= CHECKS_BEFORE_STALL;
                 Blocking {
                     is_news,
                     is_stalled,

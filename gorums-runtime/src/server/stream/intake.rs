@@ -98,7 +98,7 @@ impl Intake {
 
     /// Returns a new limit for the client, if one is due. Call this before the task goes idle.
     ///
-    /// `awaits_peer` tells whether the stream has stalled on a handler that has made a call. If a message of a handler at the
+    /// `awaits_peer` tells whether the stream has long stalled on a handler that has made a call. If a message of a handler at the
     /// client is waiting too, each may be waiting for the other, so only memory limits the backlog.
     #[inline]
     pub(super) fn grant(

@@ -277,7 +277,10 @@ impl Scheduler {
         if !self.state.may_take_requests() {
             return None;
         }
-        let current = self.current.as_ref().filter(|_| self.blocking.is_stalled());
+        let current = self
+            .current
+            .as_ref()
+            .filter(|_| self.blocking.suspects_deadlock());
         let awaits_peer = current.is_some_and(|it| it.context.has_called());
         self.intake.grant(&mut self.backlog, awaits_peer, cx)
     }

@@ -401,7 +401,7 @@ impl Session {
         self.extended && message.method().is_empty() && message.has(key)
     }
 
-    /// Returns whether the client serves calls itself. Only then can it make nested calls.
+    /// Returns whether the client serves calls itself. Only then do its nested calls raise any limit.
     fn serves_calls(&self) -> bool {
         self.extended && (self.accepts_calls || self.peer.is_member())
     }
