@@ -1,5 +1,8 @@
 //! At the memory budget, senders wait and nothing fails.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use futures::future::try_join_all;
 use futures::{StreamExt, stream};
 use gorums_runtime::testing::Link;
@@ -210,4 +213,37 @@ async fn unread_uploads_leave_room_for_the_requests_of_running_handlers() {
         .await
         .expect("they succeed");
     assert!(start.elapsed() < SECOND / 10, "{:?}", start.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn repeated_throttles_let_no_more_unread_data_in() {
+    const UPLOADS: usize = 60;
+    const PARCELS: usize = 64;
+    let courier = Courier::default();
+    courier.gate.open();
+    let link = Link::new().with_rate(400_000_000).with_delay(SECOND / 40);
+    let host = Host::behind(
+        link,
+        Server::new(courier.router()).memory_budget(4 * BUDGET),
+    );
+    let (manager, _) = host.client(|it| it).await;
+    let client = CourierClient::new(manager.nodes().next().expect("a node").channel());
+    let (unread, mut uploads) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
+    for mut client in vec![client; UPLOADS] {
+        let (unread, added) = (Arc::clone(&unread), Arc::clone(&unread));
+        let parcels = stream::repeat(parcel(Task::Answer, MIB / 4)).take(PARCELS);
+        let parcels = parcels.inspect(move |_| _ = added.fetch_add(MIB / 4, Ordering::Relaxed));
+        uploads.spawn(async move {
+            client.upload(parcels).await.expect("it succeeds");
+            unread.fetch_sub(PARCELS * MIB / 4, Ordering::Relaxed) - PARCELS * MIB / 4
+        });
+        sleep(SECOND / 10).await;
+    }
+    let most = soon("the uploads", uploads.join_all())
+        .await
+        .into_iter()
+        .max()
+        .unwrap_or(0);
+    // The client itself holds two parcels of each upload.
+    assert!(most < 4 * BUDGET + UPLOADS * MIB / 2, "{} MiB", most / MIB);
 }

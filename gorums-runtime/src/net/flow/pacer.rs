@@ -119,8 +119,7 @@ impl Pacer {
         self.ceiling += i64::from(bytes);
     }
 
-    /// Returns the increment of the next WINDOW_UPDATE frame, once a sixteenth of the window is used. Senders give each
-    /// increment to one stream, so large ones would make a small call wait long for its turn.
+    /// Returns the increment of the next WINDOW_UPDATE frame, if one is due.
     #[inline]
     pub(super) fn update(&mut self) -> Option<u32> {
         let base = self.sizer.min_bytes() as i64;
@@ -137,7 +136,10 @@ impl Pacer {
             return None;
         }
         let size = (self.size() as i64).min(self.ceiling);
-        let increment = Some(size - self.window).filter(|it| *it > size / 16);
+        // A client gives each increment to one request, so large ones would make a small call wait long for its turn. Small
+        // ones would interleave a server's replies so evenly that they all end late.
+        let min_increment = size / if self.memory.is_some() { 16 } else { 4 };
+        let increment = Some(size - self.window).filter(|it| *it > min_increment);
         self.window += increment.unwrap_or(0);
         if let Some(reservation) = &mut self.reservation {
             let growth = (self.window.min(size) - base).max(0) as usize;

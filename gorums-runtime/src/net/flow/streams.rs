@@ -54,7 +54,7 @@ pub(super) struct Streams {
     shared_window: i64,
     /// The streams whose window may need an update.
     due: Vec<u32>,
-    /// The connection's task, while the connection is throttled.
+    /// The connection's task, while the windows are restricted.
     writer: Option<Waker>,
     /// The number of readers that are waiting for data.
     starved: usize,
@@ -62,7 +62,9 @@ pub(super) struct Streams {
     unread_frames: usize,
     /// The most frames that were unread at once. h2 keeps the memory for those until the connection closes.
     peak_frames: usize,
-    /// Charges the part of that memory that is not in use. It is no reason to throttle this connection.
+    /// The sum of the streams' promises.
+    promised: i64,
+    /// Charges those, and the frame memory that is not in use. They are no reason to throttle this connection.
     spare: Reservation,
     /// The data received beyond the throttled windows.
     overrun: i64,
@@ -91,6 +93,8 @@ struct Stream {
     is_announcing: bool,
     /// The position up to which a throttled peer may send.
     wanted: i64,
+    /// The part of that window that is neither used nor expected.
+    promised: i64,
     /// Whether the reader is waiting for data.
     is_starved: bool,
     /// Whether a reader has taken over the entry, and will remove it.
@@ -116,6 +120,7 @@ impl Streams {
             unread_bytes: 0,
             unread_frames: 0,
             peak_frames: 0,
+            promised: 0,
             spare: Reservation::new(&memory.account(Purpose::Unread), 0),
             overrun: 0,
             stalled_since: None,
@@ -140,9 +145,6 @@ impl Streams {
                 ..Stream::default()
             },
         );
-        if !self.is_throttled && self.initial < self.h2_initial {
-            self.due.push(id);
-        }
         true
     }
 
@@ -163,6 +165,7 @@ impl Streams {
         self.starved -= usize::from(std::mem::take(&mut stream.is_starved));
         stream.received += len as i64;
         stream.unread_frames += 1;
+        self.promised += stream.update_promise();
         let beyond = (stream.received - self.initial - stream.granted).min(len as i64);
         self.unread_bytes += len;
         self.unread_frames += 1;
@@ -241,26 +244,34 @@ impl Streams {
         writer: &Waker,
         shared_window: impl FnOnce() -> usize,
     ) {
-        if self.is_throttled || self.initial < self.h2_initial || self.is_full() {
+        if self.is_restricted() || self.is_full() {
             self.shared_window = shared_window() as i64;
             self.adapt(output);
-            self.writer = self.is_throttled.then(|| writer.clone());
+            self.writer = self.is_restricted().then(|| writer.clone());
         }
         for id in self.due.drain(..) {
             let Some(stream) = self.open.get_mut(&id).filter(|it| !it.is_ended) else {
                 continue;
             };
-            let max = self.h2_initial + stream.ceiling;
-            let limit = if self.is_throttled {
-                stream.wanted.min(max)
+            let usual = if self.is_throttled {
+                0
             } else {
-                max
+                self.initial + stream.ceiling
             };
+            let limit = usual
+                .max(stream.wanted)
+                .min(self.h2_initial + stream.ceiling);
             if let Ok(increment @ 1..) = u32::try_from(limit - self.initial - stream.granted) {
                 stream.granted += i64::from(increment);
                 push_window_update(output, id, increment);
             }
         }
+    }
+
+    /// Returns whether the windows are smaller than h2's, so that a reader may need more than h2's updates.
+    #[inline]
+    fn is_restricted(&self) -> bool {
+        self.is_throttled || self.initial < self.h2_initial
     }
 
     #[inline]
@@ -283,7 +294,6 @@ impl Streams {
             && self.unread_frames < MAX_UNREAD_FRAMES / 2;
         if !self.is_throttled && self.is_full() {
             (self.is_throttled, self.overrun) = (true, 0);
-            self.open.values_mut().for_each(|it| it.wanted = 0);
         }
         // A peer may answer two frames with one acknowledgement.
         if self.awaits_ack {
@@ -292,7 +302,7 @@ impl Streams {
         let initial = if self.is_throttled && self.initial > THROTTLED_WINDOW_BYTES {
             THROTTLED_WINDOW_BYTES
         } else if may_open {
-            // No stream may get more than h2 accepts. Those that get less are topped up.
+            // No stream may get more than h2 accepts. The lead of the throttled grants shrinks as h2 catches up.
             let open = self.open.values().filter(|it| !it.is_ended);
             let lead = open.map(|it| it.granted - it.ceiling).max().unwrap_or(0);
             self.is_throttled = false;
@@ -305,13 +315,17 @@ impl Streams {
             self.awaits_ack = true;
             push_initial_window(output, initial as u32);
         }
-        let step = self.step();
+        let (step, is_restricted) = (self.step(), self.is_restricted());
         for (id, stream) in &mut self.open {
-            if stream.is_starved {
+            if !is_restricted {
+                stream.wanted = 0;
+            } else if stream.is_starved {
                 stream.want_more(step);
             }
+            self.promised += stream.update_promise();
             self.due.push(*id);
         }
+        self.charge();
     }
 
     /// Returns the window of a throttled stream that is being read.
@@ -365,7 +379,7 @@ impl Streams {
     /// an update.
     #[inline]
     pub(super) fn read(&mut self, id: u32, len: Option<usize>) -> Option<Waker> {
-        let step = self.is_throttled.then(|| self.step());
+        let step = self.is_restricted().then(|| self.step());
         let stream = self.open.get_mut(&id)?;
         self.starved = self.starved + usize::from(len.is_none()) - usize::from(stream.is_starved);
         stream.is_starved = len.is_none();
@@ -383,6 +397,7 @@ impl Streams {
             self.unread_frames -= 1;
         }
         let is_due = step.is_some_and(|step| stream.want_more(step));
+        self.promised += stream.update_promise();
         self.charge();
         is_due.then(|| self.due.push(id))?;
         self.writer.take()
@@ -393,6 +408,7 @@ impl Streams {
             self.unread_bytes -= (stream.received - stream.consumed) as usize;
             self.unread_frames -= stream.unread_frames;
             self.starved -= usize::from(stream.is_starved);
+            self.promised -= stream.promised;
             if stream.received < stream.expected {
                 self.stalled_since = None;
             }
@@ -403,14 +419,22 @@ impl Streams {
     #[inline]
     fn charge(&mut self) {
         self.peak_frames = self.peak_frames.max(self.unread_frames);
+        let spare_frames = self.peak_frames - self.unread_frames;
         self.spare
-            .set_coarse((self.peak_frames - self.unread_frames) * FRAME_BYTES);
+            .set_coarse(spare_frames * FRAME_BYTES + self.promised as usize);
         self.reservation
             .set_coarse(self.unread_bytes + self.unread_frames * FRAME_BYTES);
     }
 }
 
 impl Stream {
+    /// Recomputes the promise, and returns its change.
+    #[inline]
+    fn update_promise(&mut self) -> i64 {
+        let promised = (self.wanted - self.received.max(self.expected)).max(0);
+        promised - std::mem::replace(&mut self.promised, promised)
+    }
+
     /// Extends the throttled window of a stream that is being read, once half of it is used. Returns whether it has grown.
     fn want_more(&mut self, step: i64) -> bool {
         // A reader that announces its messages may turn down the first one, so its window starts small.
