@@ -11,7 +11,9 @@ use tests::courier::{Courier, Host, MIB, parcel};
 use tests::generated::courier::courier_client::CourierClient;
 use tests::generated::courier::courier_gorums::CourierNode;
 use tests::generated::courier::{Parcel, Task};
-use tests::on_both;
+use tests::streaming::transfer_client::TransferClient;
+use tests::streaming::transfer_gorums::TransferReplicaServer;
+use tests::{on_both, transfer};
 use tokio::time::{Instant, sleep};
 use tonic::transport::Endpoint;
 use tower::service_fn;
@@ -149,4 +151,36 @@ async fn uploads_that_wait_their_turn_do_not_slow_the_one_that_is_read() {
     });
     try_join_all(uploads).await.expect("they succeed");
     assert!(start.elapsed() < 10 * SECOND, "{:?}", start.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_upload_does_not_prolong_a_throttle() {
+    let (courier, (replica, _events)) = (Courier::default(), transfer::Replica::new());
+    let router = courier
+        .router()
+        .add_replica(TransferReplicaServer::new(replica));
+    let server = Server::new(router).memory_budget(64 * MIB).window_size(MIB);
+    let host = Host::behind(Link::new().with_delay(SECOND / 40), server);
+    let (manager, _) = host.client(|it| it).await;
+    let channel = manager.nodes().next().expect("a node").channel();
+    let chunks = futures::stream::repeat(transfer::chunk(&"x".repeat(MIB / 16))).take(64);
+    let mut idle = TransferClient::new(channel.clone());
+    let _idle =
+        tokio::spawn(async move { idle.upload(chunks.chain(futures::stream::pending())).await });
+    sleep(2 * SECOND).await;
+    let mut client = CourierClient::new(channel);
+    let burst = vec![client.clone(); 60].into_iter();
+    let burst = burst.map(async |mut client| client.call(parcel(Task::Wait, MIB)).await);
+    let (replies, ()) = tokio::join!(try_join_all(burst), async {
+        sleep(10 * SECOND).await;
+        courier.gate.open();
+    });
+    replies.expect("they succeed");
+    sleep(30 * SECOND).await;
+    let start = Instant::now();
+    client
+        .call(parcel(Task::Answer, 100_000))
+        .await
+        .expect("it succeeds");
+    assert!(start.elapsed() < SECOND / 15, "one round trip");
 }

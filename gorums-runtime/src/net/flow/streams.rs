@@ -22,6 +22,9 @@ pub(super) const THROTTLED_WINDOW_BYTES: i64 = 1024;
 /// The smallest window of a throttled stream that is being read.
 const MIN_STEP_BYTES: i64 = 16 * 1024;
 
+/// The first window of such a stream, unless its reader announces its messages.
+const FIRST_STEP_BYTES: i64 = 256 * 1024;
+
 /// The number of unread frames at which a connection is throttled even if memory is plentiful, because h2 never returns their
 /// memory.
 const MAX_UNREAD_FRAMES: usize = 32 * 1024;
@@ -64,7 +67,7 @@ pub(super) struct Streams {
     peak_frames: usize,
     /// The sum of the streams' promises.
     promised: i64,
-    /// Charges those, and the frame memory that is not in use. They are no reason to throttle this connection.
+    /// Charges those during a throttle, and the frame memory that is not in use. They are no reason to throttle this connection.
     spare: Reservation,
     /// The data received beyond the throttled windows.
     overrun: i64,
@@ -315,12 +318,13 @@ impl Streams {
             self.awaits_ack = true;
             push_initial_window(output, initial as u32);
         }
-        let (step, is_restricted) = (self.step(), self.is_restricted());
+        let is_restricted = self.is_restricted();
         for (id, stream) in &mut self.open {
             if !is_restricted {
                 stream.wanted = 0;
             } else if stream.is_starved {
-                stream.want_more(step);
+                // The reader may be idle for good. Its window grows when it reads.
+                stream.want_more(MIN_STEP_BYTES);
             }
             self.promised += stream.update_promise();
             self.due.push(*id);
@@ -335,7 +339,9 @@ impl Streams {
             true => self.open.len(),
             false => self.starved,
         };
-        (self.shared_window / sharers.max(1) as i64).max(MIN_STEP_BYTES)
+        // A grant lowers the initial window of all other streams until it is used.
+        let step = (self.shared_window / sharers.max(1) as i64).min(self.h2_initial / 2);
+        step.max(MIN_STEP_BYTES)
     }
 
     /// Hands a stream to its reader. Returns `false`, and forgets the stream, if it has arrived whole and is too small to matter.
@@ -420,8 +426,12 @@ impl Streams {
     fn charge(&mut self) {
         self.peak_frames = self.peak_frames.max(self.unread_frames);
         let spare_frames = self.peak_frames - self.unread_frames;
-        self.spare
-            .set_coarse(spare_frames * FRAME_BYTES + self.promised as usize);
+        let promised = if self.is_throttled {
+            self.promised as usize
+        } else {
+            0
+        };
+        self.spare.set_coarse(spare_frames * FRAME_BYTES + promised);
         self.reservation
             .set_coarse(self.unread_bytes + self.unread_frames * FRAME_BYTES);
     }
@@ -437,13 +447,13 @@ impl Stream {
 
     /// Extends the throttled window of a stream that is being read, once half of it is used. Returns whether it has grown.
     fn want_more(&mut self, step: i64) -> bool {
-        // A reader that announces its messages may turn down the first one, so its window starts small.
-        let max = if self.is_announcing {
-            self.consumed
+        // The window follows what was read. It starts small if the reader may still turn down the first message.
+        let first = if self.is_announcing {
+            THROTTLED_WINDOW_BYTES
         } else {
-            step
+            FIRST_STEP_BYTES
         };
-        let step = step.min(max).max(THROTTLED_WINDOW_BYTES);
+        let step = step.min(self.consumed.max(first));
         let position = self.consumed.max(self.expected);
         let is_low = !self.is_ended && self.wanted < position + step / 2;
         if is_low {
