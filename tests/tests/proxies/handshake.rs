@@ -85,7 +85,7 @@ async fn one_acknowledgement_applies_the_clients_settings() {
                 size: 3 << 20,
                 ..request(1)
             };
-            node.call(large.clone()).await.expect("a reply");
+            node.call(large).await.expect("a reply");
             node.client().call(large).await.expect("a reply");
         }
     })

@@ -33,12 +33,12 @@ pub(crate) enum Rare {
 impl Rare {
     pub(crate) const ALL: [Self; 3] = [Self::BacklogSkip, Self::SemaphoreSkip, Self::Shed];
 
-    /// Returns the number of seeds that must reach the event. About five of them do.
+    /// Returns the number of seeds that must reach the event.
     pub(crate) fn min_seeds(self) -> u64 {
         match self {
             Self::BacklogSkip => 300,
             Self::SemaphoreSkip => 500,
-            Self::Shed => 750,
+            Self::Shed => 3000,
         }
     }
 
