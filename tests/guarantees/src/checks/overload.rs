@@ -38,7 +38,7 @@ impl Rare {
         match self {
             Self::BacklogSkip => 300,
             Self::SemaphoreSkip => 500,
-            Self::Shed => 3000,
+            Self::Shed => 750,
         }
     }
 
