@@ -11,7 +11,7 @@ pub(super) struct SessionState {
     replies: Replies,
 }
 
-/// What the client has said about its further requests.
+/// The client's progress towards its last request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Client {
     #[default]
