@@ -11,8 +11,7 @@ use super::body::{InboundStreams, TAG_BYTES};
 use super::pacer::Pacer;
 use super::streams::{MAX_OVERRUN_BYTES, overrun};
 use crate::net::io::{
-    BoxedConnection, FrameHeader, FrameKind, HEADER_BYTES, PREFACE, initial_window_in,
-    push_window_update,
+    BoxedConnection, FrameHeader, FrameKind, HEADER_BYTES, PREFACE, Setting, push_window_update,
 };
 use crate::util::MemoryBudget;
 
@@ -28,6 +27,8 @@ pub(crate) struct FlowControl {
     pacer: Pacer,
     /// Set at a server.
     inbound: Option<InboundStreams>,
+    /// The limit on concurrent streams that replaces the one in h2's SETTINGS.
+    announced_streams: Option<u32>,
     /// Whether the client speaks another protocol, whose bytes must not be touched.
     is_foreign: bool,
     input: Input,
@@ -67,6 +68,7 @@ impl FlowControl {
             connection,
             pacer: Pacer::new(None),
             inbound: None,
+            announced_streams: None,
             is_foreign: false,
             input: Input::default(),
             output: Output {
@@ -80,11 +82,13 @@ impl FlowControl {
         connection: BoxedConnection,
         memory: &Arc<MemoryBudget>,
         inbound: InboundStreams,
+        announced_streams: Option<u32>,
     ) -> Self {
         Self {
             connection,
             pacer: Pacer::new(Some(Arc::clone(memory))),
             inbound: Some(inbound),
+            announced_streams,
             is_foreign: false,
             input: Input {
                 preface: PREFACE,
@@ -193,14 +197,21 @@ impl FlowControl {
         let Some(mut streams) = self.inbound.as_ref().map(|it| it.streams.lock()) else {
             return;
         };
-        match header.kind {
-            FrameKind::WINDOW_UPDATE => return streams.raise_ceiling(header.stream, first_word),
-            FrameKind::GOAWAY => streams.go_away(first_word),
-            _ => initial_window_in(&frame[HEADER_BYTES..])
-                .into_iter()
-                .for_each(|it| streams.start(it)),
+        if header.kind == FrameKind::WINDOW_UPDATE {
+            return streams.raise_ceiling(header.stream, first_word);
         }
-        self.output.inserted.extend_from_slice(frame);
+        let mut frame = frame.to_vec();
+        if header.kind == FrameKind::GOAWAY {
+            streams.go_away(first_word);
+        } else {
+            if let Some(window) = Setting::InitialWindow.get(&frame) {
+                streams.start(window);
+            }
+            if let Some(limit) = self.announced_streams {
+                Setting::MaxConcurrentStreams.replace(&mut frame, limit);
+            }
+        }
+        self.output.inserted.append(&mut frame);
         self.output.allows_any_frame = true;
     }
 

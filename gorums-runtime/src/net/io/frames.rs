@@ -15,9 +15,6 @@ pub(crate) const HEADER_BYTES: usize = 9;
 /// The size of every window before the first SETTINGS or WINDOW_UPDATE frame.
 pub(crate) const DEFAULT_WINDOW_BYTES: i64 = 65_535;
 
-/// The identifier of SETTINGS_INITIAL_WINDOW_SIZE.
-const INITIAL_WINDOW: [u8; 2] = [0, 4];
-
 // Frame flags.
 pub(super) const ACK: u8 = 1;
 const END_STREAM: u8 = 1;
@@ -39,6 +36,39 @@ impl FrameKind {
     const CONTINUATION: Self = Self(9);
     /// A type that every peer must ignore (RFC 9113, section 5.5).
     pub(crate) const UNASSIGNED: Self = Self(0x2a);
+}
+
+/// A parameter of a SETTINGS frame.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Setting {
+    MaxConcurrentStreams = 3,
+    InitialWindow = 4,
+}
+
+impl Setting {
+    /// Returns the value in a whole SETTINGS `frame`.
+    pub(crate) fn get(self, frame: &[u8]) -> Option<u32> {
+        let value = frame[self.offset(frame)?..].first_chunk()?;
+        Some(u32::from_be_bytes(*value))
+    }
+
+    /// Replaces the value in a whole SETTINGS `frame`, if it has one.
+    pub(crate) fn replace(self, frame: &mut [u8], value: u32) {
+        if let Some(at) = self.offset(frame) {
+            frame[at..at + 4].copy_from_slice(&value.to_be_bytes());
+        }
+    }
+
+    fn id(self) -> [u8; 2] {
+        [0, self as u8]
+    }
+
+    /// Returns the position of the value. Each parameter is an identifier (2 bytes) and a value (4 bytes).
+    fn offset(self, frame: &[u8]) -> Option<usize> {
+        let parameters = frame.get(HEADER_BYTES..frame_len(frame)?)?;
+        let index = (parameters.chunks_exact(6)).position(|it| it.starts_with(&self.id()))?;
+        Some(HEADER_BYTES + 6 * index + 2)
+    }
 }
 
 /// The header of a frame.
@@ -126,7 +156,7 @@ pub(crate) fn push_window_update(output: &mut Vec<u8>, stream: u32, increment: u
 
 /// Appends a SETTINGS frame that sets the initial window of all streams.
 pub(crate) fn push_initial_window(output: &mut Vec<u8>, bytes: u32) {
-    let payload = [&INITIAL_WINDOW[..], &bytes.to_be_bytes()].concat();
+    let payload = [&Setting::InitialWindow.id()[..], &bytes.to_be_bytes()].concat();
     push_frame(output, FrameKind::SETTINGS, 0, &payload);
 }
 
@@ -142,13 +172,6 @@ fn push_frame(output: &mut Vec<u8>, kind: FrameKind, stream: u32, payload: &[u8]
         .encode(),
     );
     output.extend_from_slice(payload);
-}
-
-/// Returns the initial window in the `payload` of a SETTINGS frame.
-pub(crate) fn initial_window_in(payload: &[u8]) -> Option<u32> {
-    let mut parameters = payload.as_chunks::<6>().0.iter();
-    let parameter = parameters.find(|it| it.starts_with(&INITIAL_WINDOW))?;
-    parameter.last_chunk().copied().map(u32::from_be_bytes)
 }
 
 /// A parser of frame headers, for the events that h2 0.4 and hyper 1 do not report.

@@ -9,8 +9,8 @@ mod silence;
 
 pub(crate) use coop::{BulkTransfer, IoBudget, mark_bulk};
 pub(crate) use frames::{
-    DEFAULT_WINDOW_BYTES, DIRECT_MARKER, FrameHeader, FrameKind, HEADER_BYTES, PREFACE, frame_len,
-    initial_window_in, push_initial_window, push_window_update,
+    DEFAULT_WINDOW_BYTES, DIRECT_MARKER, FrameHeader, FrameKind, HEADER_BYTES, PREFACE, Setting,
+    frame_len, push_initial_window, push_window_update,
 };
 pub(crate) use http2::Http2Io;
 pub(crate) use keepalive::KeepAlive;

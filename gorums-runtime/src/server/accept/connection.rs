@@ -14,7 +14,6 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::body::Body;
 use tonic::transport::server::Connected;
 
-use super::stream_limit::Announcement;
 use super::{AcceptedConnection, Origin};
 use crate::net::flow::{FlowControl, InboundStreams};
 use crate::net::io::{DIRECT_MARKER, HEADER_BYTES, Http2Io, IoBudget, KeepAlive, PREFACE};
@@ -44,7 +43,6 @@ pub(crate) struct ServerConnection {
     read: usize,
     /// How many bytes match the opening of a gorums-rs client so far. `None` once the outcome is known.
     matched: Option<usize>,
-    announcement: Option<Announcement>,
     /// Expires when the grace period after the GOAWAY ends.
     drain_timer: Option<DeadlineTimer>,
     /// Expires when a write has been blocked for the stall timeout. `None` while no write is blocked.
@@ -76,7 +74,7 @@ pub(crate) struct ClosePolicy {
     /// How long clients may stay on a connection after its GOAWAY, and how long a close lingers.
     pub(crate) grace: Duration,
     /// The limit on concurrent streams that clients are told, if h2 enforces a higher one.
-    pub(crate) announced_streams: Option<u8>,
+    pub(crate) announced_streams: Option<u32>,
 }
 
 impl ServerConnection {
@@ -88,7 +86,12 @@ impl ServerConnection {
         let cancelled = |token: &CancellationToken| Box::pin(token.clone().cancelled_owned());
         let stopping = cancelled(&policy.stopping);
         let inbound = InboundStreams::new(&policy.memory);
-        let connection = FlowControl::server(accepted.connection, &policy.memory, inbound.clone());
+        let connection = FlowControl::server(
+            accepted.connection,
+            &policy.memory,
+            inbound.clone(),
+            policy.announced_streams,
+        );
         let connection = Http2Io::new(Box::pin(connection), Side::Server, policy.keep_alive);
         let hop = Hop {
             silence_timeout: policy.silence_timeout,
@@ -107,7 +110,6 @@ impl ServerConnection {
             handshake: Some((after(policy.handshake_timeout), stopping)),
             read: 0,
             matched: Some(0),
-            announcement: policy.announced_streams.map(Announcement::new),
             connection,
             drain_timer: None,
             stalled: None,
@@ -316,12 +318,9 @@ impl AsyncWrite for ServerConnection {
         bytes: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let was_draining = self.connection.has_sent_goaway();
-        let mut announcement = self.announcement;
         let written = self.poll_write_with(cx, |connection, cx| {
-            let write = |bytes: &[io::IoSlice<'_>]| connection.poll_write_vectored(cx, bytes);
-            Announcement::poll_write(&mut announcement, bytes, write)
+            connection.poll_write_vectored(cx, bytes)
         });
-        self.announcement = announcement;
         if !was_draining && self.connection.has_sent_goaway() {
             self.info.hop.goaway.cancel();
             self.drain_timer = Some(after(self.policy.grace));
