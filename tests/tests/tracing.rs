@@ -14,6 +14,8 @@ use gorums_runtime::{
     Transport, Unicast, testing,
 };
 use tests::authority::Authority;
+use tests::courier::{Courier, Host, MIB, parcel};
+use tests::generated::courier::Task;
 use tests::member::{Member, members, register};
 use tests::network::Network;
 use tests::numbered::Wish;
@@ -752,6 +754,28 @@ async fn accept_failures_and_the_connection_limit_warn_once_a_minute() {
             .collect();
         assert_eq!(counts, ["1", "8"], "{name}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_that_waits_for_memory_is_reported_once_a_minute() {
+    on_both(async |transport| {
+        let (recorder, _guard) = Recorder::listen();
+        let host = Host::start(Server::new(Courier::default().router()).memory_budget(16 * MIB));
+        let (_manager, node) = host.client(|it| it.transport(transport)).await;
+        let mut calls = Vec::new();
+        for (count, warnings) in [(4, 0), (30, 1)] {
+            calls.extend((0..count).map(|_| node.call(parcel(Task::Release, MIB / 2)).start()));
+            tokio::time::sleep(Duration::from_secs(30)).await;
+            let mut events = recorder.events();
+            events.retain(|event| event.name == "memory_budget_reached");
+            assert_eq!(events.len(), warnings);
+            for event in events {
+                assert_eq!(event.level, Level::WARN);
+                assert_eq!(event.fields["limit"], (16 * MIB).to_string());
+            }
+        }
+    })
+    .await;
 }
 
 /// An interceptor whose errors and panics have a line break.

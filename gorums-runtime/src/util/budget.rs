@@ -8,6 +8,8 @@ use std::task::{Context, Poll, ready};
 use tokio::sync::Notify;
 use tokio_util::sync::ReusableBoxFuture;
 
+use super::{Mutex, WarningLimit};
+
 const DEFAULT_MEMORY_BYTES: usize = 1 << 30;
 const MIN_MEMORY_BYTES: usize = 1 << 20;
 
@@ -29,6 +31,7 @@ pub(crate) struct MemoryBudget {
     windows: AtomicUsize,
     /// Notified whenever usage has fallen by another 256th of the limit.
     freed: Notify,
+    warnings: Mutex<WarningLimit>,
 }
 
 /// The kind of data that an account holds.
@@ -52,6 +55,7 @@ impl MemoryBudget {
             used: AtomicUsize::new(0),
             windows: AtomicUsize::new(0),
             freed: Notify::new(),
+            warnings: Mutex::default(),
         }
     }
 
@@ -176,6 +180,12 @@ impl ByteBudget {
     pub(crate) fn is_full(&self) -> bool {
         let bytes = self.bytes();
         bytes >= self.limit || (bytes >= MIN_SHARE_BYTES && bytes >= self.max_bytes())
+    }
+
+    /// Returns the limit of the shared budget, if a warning about it is due.
+    pub(crate) fn limit_to_report(&self) -> Option<usize> {
+        let (memory, _) = self.memory.as_ref()?;
+        memory.warnings.lock().record().map(|_| memory.limit)
     }
 
     /// Returns whether a reply of `bytes` may be queued. `queued` is the size of its stream's queue, if it has one.

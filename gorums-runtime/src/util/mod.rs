@@ -10,6 +10,7 @@ mod poll_on_wake;
 mod sync;
 mod task;
 mod token_bucket;
+mod warning_limit;
 
 pub(crate) use budget::{ByteBudget, CapacityWait, MemoryBudget, Purpose, Reservation};
 pub(crate) use delay::delayable;
@@ -26,3 +27,4 @@ pub(crate) use poll_on_wake::PollOnWake;
 pub(crate) use sync::{Mutex, RwLock};
 pub(crate) use task::{RuntimeWatch, TaskGuard, Tasks};
 pub(crate) use token_bucket::TokenBucket;
+pub(crate) use warning_limit::WarningLimit;

@@ -13,8 +13,8 @@ use tonic::Status;
 use crate::client::node_state::NodeInfo;
 use crate::net::channel::{Channels, ServerChange};
 use crate::net::dial::Backoff;
-use crate::observe::telemetry::{self, Throttle};
-use crate::util::Mutex;
+use crate::observe::telemetry;
+use crate::util::{Mutex, WarningLimit};
 
 /// The nodes of one manager, for comparing their servers. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -28,7 +28,7 @@ pub(super) struct AliasWatch {
     nodes: Aliases,
     /// Whether a task is running [`repair`](Self::repair).
     is_repairing: Mutex<bool>,
-    returns: Mutex<Throttle>,
+    returns: Mutex<WarningLimit>,
 }
 
 impl Aliases {

@@ -4,13 +4,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
 use tonic::Status;
 use tracing::Level;
 
 use super::TARGET;
 use crate::rpc::{MethodDescriptor, NodeAddress, NodeId};
-use crate::util::escape;
+use crate::util::{ByteBudget, escape};
 
 /// Returns whether reply events are enabled.
 pub(crate) fn reply_events_enabled() -> bool {
@@ -219,27 +218,15 @@ pub(crate) fn orphan_limit_reached(address: Option<IpAddr>, count: u64) {
     );
 }
 
-/// A rate limit for a warning that peers can trigger at will.
-#[derive(Debug, Default)]
-pub(crate) struct Throttle {
-    last_warning: Option<Instant>,
-    unreported: u64,
-}
-
-impl Throttle {
-    const INTERVAL: Duration = Duration::from_secs(60);
-
-    /// Records an occurrence. If a warning is due, returns the number of occurrences since the last one.
-    pub(crate) fn record(&mut self) -> Option<u64> {
-        self.unreported += 1;
-        if self
-            .last_warning
-            .is_some_and(|at| at.elapsed() < Self::INTERVAL)
-        {
-            return None;
-        }
-        self.last_warning = Some(Instant::now());
-        Some(std::mem::take(&mut self.unreported))
+/// Warns that the client of a full `account` must wait for memory, unless its server has warned recently.
+#[cold]
+pub(crate) fn memory_budget_reached(account: &ByteBudget) {
+    if let Some(limit) = account.limit_to_report() {
+        tracing::warn!(
+            target: TARGET,
+            { limit, hint = "raise Server::memory_budget, or let handlers hold fewer large requests at once" },
+            "memory_budget_reached"
+        );
     }
 }
 

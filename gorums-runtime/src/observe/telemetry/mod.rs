@@ -69,6 +69,7 @@
 //! | `handler_blocks_thread` | `WARN` | a handler runs for 100 ms without yielding, which stalls its thread and its node stream. If the stream runs several methods at once, the first occurrence may be missed |
 //! | `accept_failed` | `WARN` | a server cannot accept connections, usually for lack of file descriptors; at most once a minute |
 //! | `connection_limit_reached` | `WARN` | a server closes a connection because of [`max_connections`](crate::Server::max_connections); at most once a minute |
+//! | `memory_budget_reached` | `WARN` | a client must wait because it holds its share of the [`memory_budget`](crate::Server::memory_budget); at most once a minute |
 //! | `orphan_limit_reached` | `WARN` | a server cancels a [one-way handler](crate::Context#one-way-handlers), because too many have outlived their senders; at most once a minute |
 //!
 //! A handler that causes `handler_keeps_turn` should call [`release`](crate::Context::release). Otherwise it deadlocks if
@@ -84,7 +85,7 @@
 //! | `rpc.grpc.status_code` | the numeric status code of a failure |
 //! | `error` | the status message, or another description of the cause, with control characters escaped |
 //! | `hint` | a suggested remedy |
-//! | `limit` | the connection limit |
+//! | `limit` | the connection limit, or the memory budget in bytes |
 //! | `count` | the number of occurrences since the last such event |
 
 mod event;
@@ -93,8 +94,8 @@ mod span;
 #[cfg(feature = "_tls-any")]
 pub(crate) use event::claim_refused;
 pub(crate) use event::{
-    Throttle, accept_failed, blocked, claimed_again, connection_limit_reached, failed,
-    handler_blocks_stream, handler_panicked, handshake_failed, micros, orphan_limit_reached,
+    accept_failed, blocked, claimed_again, connection_limit_reached, failed, handler_blocks_stream,
+    handler_panicked, handshake_failed, memory_budget_reached, micros, orphan_limit_reached,
     peer_connected, peer_lost, replied, reply_events_enabled, same_server, several_servers,
     shutdown_incomplete, unresolved,
 };

@@ -24,7 +24,8 @@ use crate::net::io::Wrapped;
 use crate::net::io::{BoxedConnection, Connection};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{RotatingCredentials, ServerTlsIo};
-use crate::observe::telemetry::{self, Throttle};
+use crate::observe::telemetry;
+use crate::util::WarningLimit;
 
 /// Back-off after the first accept error. It doubles with each further error.
 const MIN_BACKOFF: Duration = Duration::from_millis(5);
@@ -128,8 +129,8 @@ pub(super) fn accept_loop<C>(
 struct AcceptState {
     /// The wait before the next attempt.
     backoff: Option<Duration>,
-    failures: Throttle,
-    rejections: Throttle,
+    failures: WarningLimit,
+    rejections: WarningLimit,
 }
 
 impl AcceptState {

@@ -9,8 +9,8 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
-use crate::observe::telemetry::{self, Throttle};
-use crate::util::Mutex;
+use crate::observe::telemetry;
+use crate::util::{Mutex, WarningLimit};
 
 /// Max orphans per IP address. Clients without an address share one such limit.
 const MAX_ORPHANS_PER_ADDRESS: usize = 16_384;
@@ -30,7 +30,7 @@ pub(crate) struct Orphans {
 struct Counts {
     total: usize,
     by_address: HashMap<Option<IpAddr>, usize>,
-    refusals: Throttle,
+    refusals: WarningLimit,
 }
 
 /// A guard that counts a handler as an orphan.

@@ -5,6 +5,7 @@ use std::task::Context;
 
 use super::backlog::Backlog;
 use super::credit::Grantor;
+use crate::observe::telemetry;
 use crate::util::{ByteBudget, CapacityWait, Reservation};
 use crate::wire::{Grant, REQUEST_COST_BYTES};
 
@@ -93,7 +94,11 @@ impl Intake {
         backlog.reclaim();
         let freed = before - backlog.bytes();
         self.memory.set(self.memory.bytes().saturating_sub(freed));
-        self.memory_freed.poll(self.memory.budget(), cx).is_ready()
+        let has_memory = self.memory_freed.poll(self.memory.budget(), cx).is_ready();
+        if !has_memory {
+            telemetry::memory_budget_reached(self.memory.budget());
+        }
+        has_memory
     }
 
     /// Returns a new limit for the client, if one is due. Call this before the task goes idle.
