@@ -9,9 +9,9 @@ use std::time::Duration;
 use futures::StreamExt;
 use gorums_runtime::server::Router;
 use gorums_runtime::testing::{Link, Socket};
-use gorums_runtime::{Context, Manager, ManagerBuilder, Server};
-use tokio::sync::{Mutex, mpsc};
-use tokio::time::sleep;
+use gorums_runtime::{Context, Manager, ManagerBuilder, NodeChannel, Server};
+use tokio::sync::{Mutex, mpsc, watch};
+use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Status, Streaming};
@@ -40,7 +40,7 @@ pub struct Courier {
     /// Blocks the handlers that wait until it is opened.
     pub gate: Gate,
     started: Arc<AtomicUsize>,
-    ended: Arc<AtomicUsize>,
+    ended: watch::Sender<usize>,
     uploading: Arc<Mutex<()>>,
 }
 
@@ -49,7 +49,7 @@ impl Default for Courier {
         Self {
             gate: Gate::closed(),
             started: Arc::default(),
-            ended: Arc::default(),
+            ended: watch::Sender::new(0),
             uploading: Arc::default(),
         }
     }
@@ -72,12 +72,14 @@ impl Courier {
     ///
     /// If none ends for a minute.
     pub async fn until_ended(&self, handlers: usize) {
-        let (mut seen, mut idle) = (0, 0);
-        while seen < handlers {
-            sleep(Duration::from_millis(100)).await;
-            let before = std::mem::replace(&mut seen, self.ended.load(Ordering::Relaxed));
-            idle = if before == seen { idle + 1 } else { 0 };
-            assert!(idle < 600, "only {seen} of {handlers} handlers have ended");
+        let mut ended = self.ended.subscribe();
+        while *ended.borrow_and_update() < handlers {
+            let next = timeout(Duration::from_secs(60), ended.changed()).await;
+            let seen = *ended.borrow();
+            assert!(
+                next.is_ok(),
+                "only {seen} of {handlers} handlers have ended"
+            );
         }
     }
 }
@@ -113,7 +115,7 @@ impl CourierReplica for Courier {
                     .await?;
             }
         }
-        self.ended.fetch_add(1, Ordering::Relaxed);
+        self.ended.send_modify(|ended| *ended += 1);
         Ok(parcel(Task::Answer, request.reply_bytes as usize))
     }
 
@@ -190,5 +192,11 @@ impl Host {
         let manager = configure(builder).connect().await.expect("the server runs");
         let node = CourierNode::new(manager.nodes().next().expect("a node"));
         (manager, node)
+    }
+
+    /// Returns a new client of the server, and its channel for plain gRPC calls.
+    pub async fn channel(&self) -> (Manager, NodeChannel) {
+        let (manager, node) = self.client(|it| it).await;
+        (manager, node.as_node().channel())
     }
 }

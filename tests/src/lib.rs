@@ -21,6 +21,7 @@ pub mod spec;
 pub mod stream_replica;
 pub mod transfer;
 pub mod waiting;
+pub mod wire;
 
 pub use generated::numbered;
 pub use golden::{register, streaming};

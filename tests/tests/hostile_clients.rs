@@ -8,10 +8,10 @@ use gorums_runtime::Server;
 use gorums_runtime::codegen::ProstCodec;
 use gorums_runtime::server::{RunningServer, StreamLimits};
 use peak_alloc::PeakAlloc;
-use prost::Message;
 use tests::numbered::Request;
 use tests::numbered::numbered_client::NumberedClient;
 use tests::numbered_replica::{Cluster, Event, ONE_LARGE_REPLY};
+use tests::wire::StreamMessage;
 use tokio::sync::Mutex;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
@@ -26,17 +26,6 @@ const MAX_UNREAD_BYTES: usize = 64 * MIB;
 
 /// Serializes the tests, which share the allocator's statistics.
 static SERIAL: Mutex<()> = Mutex::const_new(());
-
-/// A message of a node stream, with the fields that these tests need.
-#[derive(Clone, PartialEq, Message)]
-struct StreamMessage {
-    #[prost(uint64, tag = "1")]
-    number: u64,
-    #[prost(string, tag = "2")]
-    method: String,
-    #[prost(bytes = "vec", tag = "5")]
-    payload: Vec<u8>,
-}
 
 /// A request for a reply of 1 MiB.
 fn mebibyte(number: u64) -> Request {
@@ -96,11 +85,8 @@ async fn unread_replies_on_half_closed_streams_are_bounded_and_time_out() {
     let channel = closed_window(&server).await;
     let (mut streams, mut refused) = (Vec::new(), 0);
     for _ in 0..70 {
-        let requests = (1..=20).map(|number| StreamMessage {
-            number,
-            method: "numbered.Numbered.Call".into(),
-            payload: mebibyte(number).encode_to_vec(),
-        });
+        let requests = (1..=20)
+            .map(|number| StreamMessage::call(number, "numbered.Numbered.Call", &mebibyte(number)));
         let mut grpc = tonic::client::Grpc::new(channel.clone());
         grpc.ready().await.expect("connected");
         let codec = ProstCodec::<StreamMessage, StreamMessage>::default();

@@ -14,6 +14,7 @@ use prost::Message;
 use prost::bytes::Bytes;
 use tests::courier::{Courier, Host, MIB, parcel};
 use tests::generated::courier::{Parcel, Task};
+use tests::wire::StreamMessage;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tonic::codegen::http::Request;
@@ -25,30 +26,11 @@ const BUDGET: usize = 128 * MIB;
 const CLIENTS: usize = 20;
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A message of a node stream.
-#[derive(Clone, PartialEq, Message)]
-struct StreamMessage {
-    #[prost(uint64, tag = "1")]
-    number: u64,
-    #[prost(string, tag = "2")]
-    method: String,
-    #[prost(bytes = "vec", tag = "5")]
-    payload: Vec<u8>,
-}
-
 fn framed(message: &impl Message) -> Bytes {
     let len = u32::try_from(message.encoded_len()).expect("it fits");
     [&[0], &len.to_be_bytes()[..], &message.encode_to_vec()]
         .concat()
         .into()
-}
-
-fn on_stream(request: &Parcel) -> Bytes {
-    framed(&StreamMessage {
-        number: 1,
-        method: "courier.Courier.Call".into(),
-        payload: request.encode_to_vec(),
-    })
 }
 
 /// A client that sends one shared buffer again and again, and reads nothing.
@@ -66,7 +48,7 @@ impl Flood {
         Self {
             path: "/stream.Gorums/NodeStream",
             streams: 1,
-            message: on_stream(request),
+            message: framed(&StreamMessage::call(1, "courier.Courier.Call", request)),
             messages_per_stream,
             claims_credit: false,
         }

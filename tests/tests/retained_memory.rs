@@ -6,10 +6,10 @@ use futures::StreamExt;
 use gorums_runtime::Transport;
 use gorums_runtime::codegen::ProstCodec;
 use peak_alloc::PeakAlloc;
-use prost::Message;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
 use tests::transfer::Fixture;
+use tests::wire::{Entry, StreamMessage};
 use tests::{on_both, settle};
 use tokio::runtime::Builder;
 use tonic::codegen::http::uri::PathAndQuery;
@@ -27,32 +27,8 @@ fn run_serially(test: impl Future<Output = ()>) {
     runtime.expect("a runtime").block_on(test);
 }
 
-/// A message of a node stream, with the fields that these tests need.
-#[derive(Clone, PartialEq, Message)]
-struct StreamMessage {
-    #[prost(uint64, tag = "1")]
-    number: u64,
-    #[prost(string, tag = "2")]
-    method: String,
-    #[prost(message, repeated, tag = "4")]
-    entries: Vec<Entry>,
-    #[prost(bytes = "vec", tag = "5")]
-    payload: Vec<u8>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Entry {
-    #[prost(string, tag = "1")]
-    key: String,
-}
-
 fn call(request: &Request) -> StreamMessage {
-    StreamMessage {
-        number: request.number,
-        method: "numbered.Numbered.Call".to_string(),
-        entries: Vec::new(),
-        payload: request.encode_to_vec(),
-    }
+    StreamMessage::call(request.number, "numbered.Numbered.Call", request)
 }
 
 /// Returns a large message that the server discards: a cancel for an unknown call.
@@ -60,9 +36,9 @@ fn filler() -> StreamMessage {
     let key = "gorums-cancel".to_string();
     StreamMessage {
         number: u64::MAX,
-        method: String::new(),
         entries: vec![Entry { key }],
         payload: vec![0; 60_000],
+        ..StreamMessage::default()
     }
 }
 

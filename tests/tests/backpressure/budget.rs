@@ -1,23 +1,25 @@
 //! At the memory budget, senders wait and nothing fails.
 
+use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures::future::try_join_all;
 use futures::{StreamExt, stream};
 use gorums_runtime::testing::Link;
-use gorums_runtime::{ManagerBuilder, Server, Transport};
+use gorums_runtime::{Context, ManagerBuilder, Server, Transport};
 use tests::courier::{Courier, Host, MIB, parcel};
 use tests::generated::courier::courier_client::CourierClient;
-use tests::generated::courier::courier_gorums::CourierReplicaServer;
+use tests::generated::courier::courier_gorums::{CourierReplica, CourierReplicaServer};
 use tests::generated::courier::{Parcel, Task};
 use tests::streaming::transfer_client::TransferClient;
 use tests::streaming::transfer_gorums::TransferReplicaServer;
 use tests::transfer::{Replica, chunk};
 use tests::{on_both, soon};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::codec::CompressionEncoding::Gzip;
+use tonic::{Status, Streaming};
 
 use crate::SECOND;
 
@@ -92,10 +94,9 @@ async fn upload_that_is_read_passes_those_that_fill_its_connection() {
     const PARCELS: u32 = 16;
     let courier = Courier::default();
     let host = Host::start(Server::new(courier.router()).memory_budget(BUDGET));
-    let (manager, _) = host.client(|it| it).await;
-    let node = manager.nodes().next().expect("a node");
+    let (_manager, channel) = host.channel().await;
     let uploads = (0..30).map(|_| {
-        let mut client = CourierClient::new(node.channel());
+        let mut client = CourierClient::new(channel.clone());
         let parcels = (0..PARCELS).map(|_| parcel(Task::Answer, MIB / 4));
         tokio::spawn(async move { client.upload(stream::iter(parcels)).await })
     });
@@ -158,8 +159,8 @@ async fn idle_uploads_hold_no_memory() {
     let host = Host::start(
         Server::new(TransferReplicaServer::new(Replica::new().0)).memory_budget(BUDGET),
     );
-    let (manager, _) = host.client(|it| it).await;
-    let mut client = TransferClient::new(manager.nodes().next().expect("a node").channel());
+    let (_manager, channel) = host.channel().await;
+    let mut client = TransferClient::new(channel);
     let mut open = Vec::new();
     for _ in 0..40 {
         let chunks = stream::iter([chunk(&"x".repeat(MIB))]).chain(stream::pending());
@@ -199,8 +200,8 @@ async fn compressed_requests_count_with_their_decompressed_size() {
 #[tokio::test(start_paused = true)]
 async fn unread_uploads_leave_room_for_the_requests_of_running_handlers() {
     let host = Host::start(Server::new(Courier::default().router()).memory_budget(4 * BUDGET));
-    let (manager, _) = host.client(|it| it).await;
-    let client = CourierClient::new(manager.nodes().next().expect("a node").channel());
+    let (_manager, channel) = host.channel().await;
+    let client = CourierClient::new(channel);
     let mut uploads = JoinSet::new();
     for mut client in vec![client.clone(); 16] {
         let parcels = stream::repeat(parcel(Task::Answer, MIB / 4));
@@ -226,8 +227,8 @@ async fn repeated_throttles_let_no_more_unread_data_in() {
         link,
         Server::new(courier.router()).memory_budget(4 * BUDGET),
     );
-    let (manager, _) = host.client(|it| it).await;
-    let client = CourierClient::new(manager.nodes().next().expect("a node").channel());
+    let (_manager, channel) = host.channel().await;
+    let client = CourierClient::new(channel);
     let (unread, mut uploads) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
     for mut client in vec![client; UPLOADS] {
         let (unread, added) = (Arc::clone(&unread), Arc::clone(&unread));
@@ -246,4 +247,64 @@ async fn repeated_throttles_let_no_more_unread_data_in() {
         .unwrap_or(0);
     // The client itself holds two parcels of each upload.
     assert!(most < 4 * BUDGET + UPLOADS * MIB / 2, "{} MiB", most / MIB);
+}
+
+/// A replica that gives up waiting for an upload's first parcel, and then keeps the stream without reading it.
+struct Impatient(Courier);
+
+impl CourierReplica for Impatient {
+    async fn call(&self, ctx: &Context, request: Parcel) -> Result<Parcel, Status> {
+        self.0.call(ctx, request).await
+    }
+
+    async fn post(&self, _: &Context, _: Parcel) {}
+
+    async fn upload(&self, _: &Context, mut requests: Streaming<Parcel>) -> Result<Parcel, Status> {
+        assert!(timeout(SECOND, requests.message()).await.is_err());
+        pending().await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn upload_that_is_no_longer_polled_does_not_hold_up_the_queue_for_memory() {
+    let courier = Courier::default();
+    let service = CourierReplicaServer::new(Impatient(courier.clone()));
+    let host = Host::start(Server::new(service).memory_budget(BUDGET));
+    let (_manager, channel) = host.channel().await;
+    let client = CourierClient::new(channel);
+    let start_calls = || {
+        let calls = vec![client.clone(); 12].into_iter();
+        JoinSet::from_iter(calls.map(async |mut it| it.call(parcel(Task::Wait, MIB)).await))
+    };
+    let first = start_calls();
+    sleep(SECOND).await;
+    let mut uploader = client.clone();
+    let parcels = stream::iter([parcel(Task::Answer, MIB)]).chain(stream::pending());
+    let upload = tokio::spawn(async move { uploader.upload(parcels).await });
+    sleep(2 * SECOND).await;
+    courier.gate.open();
+    soon("the first calls", first.join_all()).await;
+    let replies = soon("the later calls", start_calls().join_all()).await;
+    assert!(replies.iter().all(Result::is_ok) && !upload.is_finished());
+}
+
+#[tokio::test(start_paused = true)]
+async fn compressed_upload_far_beyond_the_budget_arrives_whole() {
+    const PARCELS: u32 = 40;
+    let courier = Courier::default();
+    courier.gate.open();
+    let service = CourierReplicaServer::new(courier).accept_compressed(Gzip);
+    let host = Host::start(Server::new(service).memory_budget(MIB));
+    let (_manager, channel) = host.channel().await;
+    let client = CourierClient::new(channel).send_compressed(Gzip);
+    let uploads = vec![client; 3].into_iter().map(async |mut client| {
+        let parcels = (0..PARCELS).map(|index| parcel(Task::Answer, MIB >> (index % 20)));
+        client.upload(stream::iter(parcels)).await
+    });
+    for reply in soon("the uploads", try_join_all(uploads))
+        .await
+        .expect("they succeed")
+    {
+        assert_eq!(reply.get_ref().reply_bytes, PARCELS);
+    }
 }

@@ -14,30 +14,12 @@ use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::{Cluster, ONE_LARGE_REPLY, connect as connect_to, request};
 use tests::register::ReadRequest;
 use tests::spec::{Count, state};
+use tests::wire::StreamMessage;
 use tests::{settle, soon};
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::{Code, Status, Streaming};
 
 const MIB: usize = 1024 * 1024;
-
-/// A message of a node stream, with the fields that these tests need.
-#[derive(Clone, PartialEq, Message)]
-struct StreamMessage {
-    #[prost(uint64, tag = "1")]
-    number: u64,
-    #[prost(string, tag = "2")]
-    method: String,
-    #[prost(message, tag = "3")]
-    status: Option<RpcStatus>,
-    #[prost(bytes = "vec", tag = "5")]
-    payload: Vec<u8>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct RpcStatus {
-    #[prost(int32, tag = "1")]
-    code: i32,
-}
 
 /// A request for a reply of `size` bytes.
 fn sized(number: u64, size: usize) -> Request {
@@ -75,12 +57,9 @@ async fn unread_of<M: Message>(
     request: impl Fn(u64) -> M + Send + 'static,
     half_closed: bool,
 ) -> Result<Streaming<StreamMessage>, Status> {
-    let requests = requests.into_iter().map(move |number| StreamMessage {
-        number,
-        method: method.into(),
-        payload: request(number).encode_to_vec(),
-        ..StreamMessage::default()
-    });
+    let requests = requests
+        .into_iter()
+        .map(move |number| StreamMessage::call(number, method, &request(number)));
     let requests = futures::stream::iter(requests);
     let mut grpc = tonic::client::Grpc::new(channel);
     grpc.ready().await.expect("connected");

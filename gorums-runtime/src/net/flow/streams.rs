@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::FRAME_BYTES;
 use crate::net::io::{DEFAULT_WINDOW_BYTES, push_initial_window, push_window_update};
+use crate::observe::telemetry;
 use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation};
 
 /// The initial window of a throttled stream. Small requests fit into it, and so does the length of a larger one.
@@ -297,6 +298,9 @@ impl Streams {
             && self.unread_frames < MAX_UNREAD_FRAMES / 2;
         if !self.is_throttled && self.is_full() {
             (self.is_throttled, self.overrun) = (true, 0);
+            if self.unread_frames <= MAX_UNREAD_FRAMES {
+                telemetry::memory_budget_reached(&self.messages);
+            }
         }
         // A peer may answer two frames with one acknowledgement.
         if self.awaits_ack {
@@ -339,8 +343,13 @@ impl Streams {
             true => self.open.len(),
             false => self.starved,
         };
-        // A grant lowers the initial window of all other streams until it is used.
-        let step = (self.shared_window / sharers.max(1) as i64).min(self.h2_initial / 2);
+        // An unused grant keeps the throttle from ending in full: it lowers the next initial window, and so do h2's updates,
+        // which lag by up to a third. After the throttle, a grant only keeps that window from rising further.
+        let max = match self.is_throttled {
+            true => self.h2_initial / 8 * 5,
+            false => self.h2_initial,
+        };
+        let step = (self.shared_window / sharers.max(1) as i64).min(max);
         step.max(MIN_STEP_BYTES)
     }
 
@@ -445,7 +454,7 @@ impl Stream {
         promised - std::mem::replace(&mut self.promised, promised)
     }
 
-    /// Extends the throttled window of a stream that is being read, once half of it is used. Returns whether it has grown.
+    /// Extends the throttled window of a stream that is being read, once a sixteenth of it is used. Returns whether it has grown.
     fn want_more(&mut self, step: i64) -> bool {
         // The window follows what was read. It starts small if the reader may still turn down the first message.
         let first = if self.is_announcing {
@@ -455,7 +464,7 @@ impl Stream {
         };
         let step = step.min(self.consumed.max(first));
         let position = self.consumed.max(self.expected);
-        let is_low = !self.is_ended && self.wanted < position + step / 2;
+        let is_low = !self.is_ended && self.wanted < position + step - step / 16;
         if is_low {
             self.wanted = position + step;
         }
