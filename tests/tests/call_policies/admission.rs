@@ -15,8 +15,8 @@ use tonic::{Code, Status};
 use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT};
 use crate::healthy::client;
 use crate::load::{
-    CAPACITY, JOB, PEAKS, assert_peak_goodput, assert_survives_peak, concurrent, offer, ordered,
-    results, single_node, spawn,
+    CAPACITY, JOB, PEAKS, assert_peak_goodput, concurrent, offer, ordered, results, single_node,
+    spawn,
 };
 
 fn limited(transport: Transport) -> Cluster {
@@ -44,7 +44,7 @@ async fn concurrent_calls_keep_their_goodput_and_recover_in_a_second() {
 
 #[tokio::test(start_paused = true)]
 async fn node_calls_over_grpc_keep_their_goodput_and_recover_in_a_second() {
-    assert_survives_peak(limited(Transport::Grpc), 1, 2.0, single_node).await;
+    assert_peak_goodput(limited(Transport::Grpc), 1, 2.0, single_node, [0.9, 0.8]).await;
 }
 
 #[tokio::test(start_paused = true)]

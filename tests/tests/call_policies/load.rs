@@ -61,14 +61,14 @@ pub(crate) async fn results(calls: Vec<Call>) -> (f64, Vec<Code>) {
     ((results.len() - errors.len()) as f64, errors)
 }
 
-/// Checks that the goodput during a peak is 0.9 or more, and that no call fails before it or from a second after it.
+/// Checks that the goodput is 0.9 or more once a peak is detected, and that no call fails before it or from a second after it.
 pub(crate) async fn assert_survives_peak(
     cluster: Cluster,
     clients: usize,
     load: f64,
     call: fn(&DiskConfiguration) -> Call,
 ) {
-    assert_peak_goodput(cluster, clients, load, call, [0.9, 0.8]).await;
+    assert_peak_goodput(cluster, clients, load, call, [0.9, 0.85]).await;
 }
 
 /// Like [`assert_survives_peak`], with the floors for the second half of the peak and for all of it.
