@@ -45,8 +45,8 @@ const DEFAULT_MAX_HEADER_BYTES: u32 = 16 * 1024;
 pub struct Server {
     pub(crate) router: Router,
     pub(super) transport: tonic::transport::Server,
-    /// Whether `configure` may have changed the limit on concurrent streams.
-    pub(super) is_configured: bool,
+    /// The window of `transport`. `None` if `configure` may have changed its settings.
+    pub(super) window: Option<Window>,
     /// `None` if the connections are not encrypted.
     #[cfg(feature = "_tls-any")]
     pub(crate) tls: Option<RotatingCredentials>,
@@ -76,7 +76,7 @@ impl Server {
             router: services.into_service().for_one_server(),
             transport: recommended_server(tonic::transport::Server::builder())
                 .http2_max_header_list_size(DEFAULT_MAX_HEADER_BYTES + TAG_HEADER_BYTES),
-            is_configured: false,
+            window: Some(Window::NODE_STREAM),
             #[cfg(feature = "_tls-any")]
             tls: None,
             grace: Self::DEFAULT_GRACE,
@@ -151,7 +151,7 @@ impl Server {
         configure: impl FnOnce(tonic::transport::Server) -> tonic::transport::Server,
     ) -> Self {
         self.transport = configure(self.transport);
-        self.is_configured = true;
+        self.window = None;
         self.keep_alive = None;
         self
     }
@@ -165,7 +165,9 @@ impl Server {
     /// bandwidth-delay product as far as the [`memory_budget`](Self::memory_budget) allows. To use a window in full, give the
     /// server a budget of 16 times its size.
     pub fn window_size(mut self, bytes: usize) -> Self {
-        self.transport = with_window(self.transport, Window::new(bytes));
+        let window = Window::new(bytes);
+        self.transport = with_window(self.transport, window);
+        self.window = self.window.and(Some(window));
         self
     }
 

@@ -16,7 +16,7 @@ use tower::util::MapRequestLayer;
 
 use super::accept::{
     AcceptError, AcceptedConnection, ClosePolicy, ConnectionInfo, Incoming, ServerConnection,
-    accept_loop, tolerate_bursts,
+    accept_loop, raise_limits,
 };
 use super::builder::Server;
 use super::error::ServerError;
@@ -217,12 +217,9 @@ impl Server {
             grace: self.grace,
             keep_alive: self.keep_alive,
             silence_timeout: self.silence_timeout,
-            announced_streams: None,
+            announced: None,
         };
-        let mut transport = self.transport;
-        if self.is_configured {
-            transport = tolerate_bursts(transport, &mut policy).await;
-        }
+        let mut transport = raise_limits(self.transport, self.window, &mut policy).await;
         // No connection outlives this future, however it ends.
         let close = policy.close.clone().drop_guard();
         let stopping = policy.stopping.clone();
@@ -253,10 +250,6 @@ impl Server {
             streams.cancel();
             stopping.cancel();
         };
-        // `FlowControl` sizes the connection's window. One of h2's would fill up with the requests that wait for memory.
-        transport = transport
-            .initial_connection_window_size(u32::MAX >> 1)
-            .http2_adaptive_window(None);
         if self.keep_alive.is_some() {
             // `Http2Io` enforces the timeout.
             transport = transport.http2_keepalive_timeout(Some(MAX_TIMER));

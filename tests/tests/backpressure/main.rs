@@ -3,6 +3,7 @@
 mod budget;
 mod credit;
 mod raw_frames;
+mod stalls;
 mod windows;
 
 use std::time::Duration;

@@ -18,6 +18,7 @@ use crate::SECOND;
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const SETTINGS: u8 = 4;
+const WINDOW_UPDATE: u8 = 8;
 const CONTINUATION: u8 = 9;
 const ACK: u8 = 1;
 const END_STREAM: u8 = 1;
@@ -94,6 +95,38 @@ async fn requests_arrive_however_their_frames_are_padded_and_split() {
             socket.write_all(&bytes).await.expect("it is open");
         }
         courier.until_ended(CALLS).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn padding_is_returned_to_the_window() {
+    const FRAMES: usize = 10_000;
+    let courier = Courier::default();
+    courier.gate.open();
+    let server = Server::new(courier.router()).window_size(64 * 1024);
+    let host = Host::behind(Link::new().with_random_splits(1), server);
+    let (mut input, mut output) = tokio::io::split(connect(&host).await);
+    let headers = frame(HEADERS, END_HEADERS, 1, &header_block("Upload"));
+    output.write_all(&headers).await.expect("it is open");
+    let mut window = 64 * 1024;
+    for index in 0..FRAMES {
+        // h2 tolerates only a few frames that have nothing but padding.
+        let payload = padded(if index % 200 == 0 { &[] } else { &[0; 5] });
+        while window < payload.len() {
+            let (mut header, mut body) = ([0; 9], Vec::new());
+            soon("an update", input.read_exact(&mut header))
+                .await
+                .expect("it is open");
+            body.resize(header[2].into(), 0);
+            input.read_exact(&mut body).await.expect("it is open");
+            if (header[3], header[8]) == (WINDOW_UPDATE, 1) {
+                window += u32::from_be_bytes(body.try_into().expect("one word")) as usize;
+            }
+            assert!(window <= 64 * 1024);
+        }
+        window -= payload.len();
+        let data = frame(DATA, PADDED, 1, &payload);
+        output.write_all(&data).await.expect("it is open");
     }
 }
 

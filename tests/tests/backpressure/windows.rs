@@ -14,7 +14,6 @@ use tests::generated::courier::{Parcel, Task};
 use tests::streaming::transfer_client::TransferClient;
 use tests::streaming::transfer_gorums::TransferReplicaServer;
 use tests::{on_both, transfer};
-use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tonic::transport::Endpoint;
 use tower::service_fn;
@@ -183,45 +182,4 @@ async fn idle_upload_does_not_prolong_a_throttle() {
         .await
         .expect("it succeeds");
     assert!(start.elapsed() < SECOND / 15, "one round trip");
-}
-
-#[tokio::test(start_paused = true)]
-async fn upload_fills_a_long_link_during_a_throttle_and_after_it() {
-    // As with the default window at 1 Gbit/s, the link holds 60 % of a window.
-    const BYTES_PER_SECOND: usize = 12_500_000;
-    const CHUNKS: usize = 1500;
-    let (courier, (replica, _)) = (Courier::default(), transfer::Replica::new());
-    let router = (courier.router()).add_replica(TransferReplicaServer::new(replica));
-    let server = Server::new(router).memory_budget(64 * MIB);
-    let link = Link::new().with_rate(8 * BYTES_PER_SECOND as u64);
-    let host = Host::behind(link.with_delay(SECOND / 20), server.window_size(2 * MIB));
-    let (_manager, channel) = host.channel().await;
-    let chunk = transfer::chunk(&"x".repeat(MIB / 8));
-    let chunks = futures::stream::repeat(chunk);
-    let mut client = TransferClient::new(channel.clone());
-    let mut idle = client.clone();
-    let mut assert_filled = async |phase| {
-        let start = Instant::now();
-        let receipt = client.upload(chunks.clone().take(CHUNKS)).await;
-        let bytes = receipt.expect("it succeeds").get_ref().length as f64;
-        let share = bytes / start.elapsed().as_secs_f64() / BYTES_PER_SECOND as f64;
-        assert!(share >= 0.9, "{phase}: {share}");
-    };
-    assert_filled("before").await;
-
-    let mut stuck = JoinSet::new();
-    for mut client in vec![CourierClient::new(channel); 20] {
-        let parcels = futures::stream::repeat(parcel(Task::Answer, MIB / 8));
-        stuck.spawn(async move { client.upload(parcels).await });
-    }
-    sleep(5 * SECOND).await;
-    // This stream keeps the unused window that it gets during the throttle.
-    let requests = chunks.clone().take(40).chain(futures::stream::pending());
-    let _idle = tokio::spawn(async move { idle.upload(requests).await });
-    sleep(5 * SECOND).await;
-    assert_filled("during").await;
-
-    drop(stuck);
-    sleep(10 * SECOND).await;
-    assert_filled("after").await;
 }

@@ -60,7 +60,7 @@ impl InboundStreams {
     pub(crate) fn link(&self) -> LinkInfo {
         let streams = self.streams.lock();
         LinkInfo {
-            window: streams.h2_initial as usize,
+            window: streams.window as usize,
             is_long: streams.is_long.unwrap_or(true),
         }
     }

@@ -7,6 +7,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::Announced;
 use super::body::{InboundStreams, TAG_BYTES};
 use super::pacer::Pacer;
 use super::streams::{MAX_OVERRUN_BYTES, overrun};
@@ -27,8 +28,7 @@ pub(crate) struct FlowControl {
     pacer: Pacer,
     /// Set at a server.
     inbound: Option<InboundStreams>,
-    /// The limit on concurrent streams that replaces the one in h2's SETTINGS.
-    announced_streams: Option<u32>,
+    announced: Option<Announced>,
     /// Whether the client speaks another protocol, whose bytes must not be touched.
     is_foreign: bool,
     input: Input,
@@ -45,6 +45,8 @@ struct Input {
     header: Vec<u8>,
     /// The new stream whose header block is being received.
     opening: Option<u32>,
+    /// The header of the current DATA frame, if its next byte is the length of its padding.
+    padded: Option<FrameHeader>,
     /// The bytes to insert after the current frame.
     suffix: Vec<u8>,
     /// The changed input, of which h2 has read `delivered` bytes.
@@ -68,7 +70,7 @@ impl FlowControl {
             connection,
             pacer: Pacer::new(None),
             inbound: None,
-            announced_streams: None,
+            announced: None,
             is_foreign: false,
             input: Input::default(),
             output: Output {
@@ -82,13 +84,13 @@ impl FlowControl {
         connection: BoxedConnection,
         memory: &Arc<MemoryBudget>,
         inbound: InboundStreams,
-        announced_streams: Option<u32>,
+        announced: Option<Announced>,
     ) -> Self {
         Self {
             connection,
             pacer: Pacer::new(Some(Arc::clone(memory))),
             inbound: Some(inbound),
-            announced_streams,
+            announced,
             is_foreign: false,
             input: Input {
                 preface: PREFACE,
@@ -113,6 +115,11 @@ impl FlowControl {
                 input.remaining -= at - start;
                 if kept.is_some() {
                     input.changed.extend_from_slice(&bytes[start..at]);
+                }
+                if let Some((header, inbound)) = input.padded.take().zip(self.inbound.as_ref()) {
+                    let padding = header.len.min(1 + usize::from(bytes[start]));
+                    let mut streams = inbound.streams.lock();
+                    streams.receive_padding(header.stream, padding, padding == header.len);
                 }
             } else {
                 at = bytes.len().min(at + HEADER_BYTES - input.header.len());
@@ -150,7 +157,10 @@ impl FlowControl {
         let (id, mut streams) = (header.stream, inbound.streams.lock());
         match header.kind {
             FrameKind::DATA if self.pacer.overrun() > MAX_OVERRUN_BYTES => return Err(overrun()),
-            FrameKind::DATA => streams.receive_data(id, header.len, header.ends_stream())?,
+            FrameKind::DATA => {
+                self.input.padded = Some(*header).filter(|it| it.is_padded() && it.len > 0);
+                streams.receive_data(id, header.len, header.ends_stream())?;
+            }
             FrameKind::HEADERS => {
                 let is_new = streams.receive_headers(id, header.ends_stream());
                 self.input.opening = is_new.then_some(id);
@@ -191,23 +201,26 @@ impl FlowControl {
     fn intercept(&mut self, header: FrameHeader, frame: &[u8]) {
         let first_word = frame[HEADER_BYTES..].first_chunk().copied();
         let first_word = u32::from_be_bytes(first_word.unwrap_or_default());
-        if header.kind == FrameKind::WINDOW_UPDATE && header.stream == 0 {
-            return self.pacer.raise_ceiling(first_word);
+        if header.kind == FrameKind::WINDOW_UPDATE {
+            if header.stream == 0 {
+                self.pacer.raise_ceiling(first_word);
+            }
+            return;
         }
         let Some(mut streams) = self.inbound.as_ref().map(|it| it.streams.lock()) else {
             return;
         };
-        if header.kind == FrameKind::WINDOW_UPDATE {
-            return streams.raise_ceiling(header.stream, first_word);
-        }
         let mut frame = frame.to_vec();
         if header.kind == FrameKind::GOAWAY {
             streams.go_away(first_word);
-        } else {
-            if let Some(window) = Setting::InitialWindow.get(&frame) {
-                streams.start(window);
-            }
-            if let Some(limit) = self.announced_streams {
+        } else if let Some(Announced {
+            window,
+            max_streams,
+        }) = self.announced
+        {
+            streams.start(window);
+            Setting::InitialWindow.replace(&mut frame, window);
+            if let Some(limit) = max_streams {
                 Setting::MaxConcurrentStreams.replace(&mut frame, limit);
             }
         }
@@ -239,7 +252,7 @@ impl FlowControl {
         let Self { pacer, output, .. } = self;
         if let Some(inbound) = &self.inbound {
             let mut streams = inbound.streams.lock();
-            streams.write_frames(&mut output.inserted, cx.waker(), || pacer.size());
+            streams.write_frames(&mut output.inserted, cx.waker(), pacer);
             if streams.is_throttling() {
                 return;
             }

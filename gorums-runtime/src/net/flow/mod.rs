@@ -4,7 +4,7 @@
 //! its WINDOW_UPDATE frames with smaller ones:
 //!
 //! * The connection's window starts small and grows with the bandwidth-delay product; see [`pacer`].
-//! * A server that is short of memory also closes the windows of the streams that it does not read; see [`streams`].
+//! * A server also sets the windows of its streams, and closes the unread ones when it is short of memory; see [`streams`].
 
 mod body;
 mod filter;
@@ -21,6 +21,15 @@ use super::io::Window;
 /// The memory that h2 0.4 uses for each unread DATA frame, apart from its data. That is about 270 bytes in a slab whose
 /// capacity doubles.
 const FRAME_BYTES: usize = 512;
+
+/// The settings that a server announces in place of h2's, which are higher.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Announced {
+    /// The window of a stream, which must not exceed 1 GiB.
+    pub(crate) window: u32,
+    /// The limit on concurrent streams, unless it is h2's.
+    pub(crate) max_streams: Option<u32>,
+}
 
 /// The properties of a connection that matter for the size of a window.
 #[derive(Clone, Copy, Debug)]

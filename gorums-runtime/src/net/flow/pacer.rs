@@ -82,6 +82,18 @@ impl Pacer {
         self.sizer.window().min(affordable.max(MIN_WINDOW_BYTES))
     }
 
+    /// Returns the growth of the window that the budget does not cover, as after an idle period.
+    #[inline]
+    pub(super) fn uncharged(&self) -> usize {
+        let charged = self.reservation.as_ref().map_or(0, Reservation::bytes);
+        (self.window.max(0) as usize).saturating_sub(self.sizer.min_bytes() + charged)
+    }
+
+    /// Returns the sizing period, which is at least one round trip.
+    pub(super) fn period(&self) -> Duration {
+        self.sizer.period
+    }
+
     /// Returns how many bytes the peer has sent beyond the window.
     pub(super) fn overrun(&self) -> i64 {
         -self.window

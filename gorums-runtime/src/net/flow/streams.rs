@@ -1,8 +1,10 @@
 //! The receive windows of a server's streams.
 //!
-//! Normally they are h2's. While the connection holds its share of the memory budget, it is *throttled*: a SETTINGS frame shrinks
-//! all stream windows, and only a stream that is being read gets more. Holding back the connection's window instead would
-//! starve those streams too, and leave interleaved requests incomplete for ever.
+//! h2's own are as large as possible, and the peer never learns of them. A stream's window follows its reader instead.
+//!
+//! While the connection holds its share of the memory budget, it is *throttled*: a SETTINGS frame shrinks all stream windows, and
+//! only a stream that is being read gets more. Holding back the connection's window instead would starve those streams too, and
+//! leave interleaved requests incomplete for ever.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,18 +15,26 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::FRAME_BYTES;
+use super::pacer::Pacer;
+use super::sizer::WindowSizer;
 use crate::net::io::{DEFAULT_WINDOW_BYTES, push_initial_window, push_window_update};
 use crate::observe::telemetry;
 use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation};
 
 /// The initial window of a throttled stream. Small requests fit into it, and so does the length of a larger one.
-pub(super) const THROTTLED_WINDOW_BYTES: i64 = 1024;
+const THROTTLED_WINDOW_BYTES: i64 = 1024;
 
 /// The smallest window of a throttled stream that is being read.
 const MIN_STEP_BYTES: i64 = 16 * 1024;
 
 /// The first window of such a stream, unless its reader announces its messages.
 const FIRST_STEP_BYTES: i64 = 256 * 1024;
+
+/// The limit on a throttled window. The end of the throttle adds up to 1 GiB, and the sum must stay within h2's window.
+const MAX_LEAD_BYTES: i64 = 256 * 1024 * 1024;
+
+/// A window is refilled once this fraction (1/n) of it is used.
+const REFILL_DIVISOR: i64 = 16;
 
 /// The number of unread frames at which a connection is throttled even if memory is plentiful, because h2 never returns their
 /// memory.
@@ -46,31 +56,30 @@ pub(super) struct Streams {
     last_id: u32,
     /// The last id in the server's GOAWAY. h2 ignores later streams.
     max_id: u32,
-    /// The initial window that h2 assumes, and the one that the peer was told.
-    pub(super) h2_initial: i64,
+    /// The window of a stream without a throttle.
+    pub(super) window: i64,
+    /// The initial window that the peer was last told.
     initial: i64,
     is_throttled: bool,
     /// The time of the last SETTINGS frame that was inserted.
     changed_at: Option<Instant>,
     /// Whether that frame, or else h2's, is unacknowledged.
     awaits_ack: bool,
-    /// The size of the connection's window, which the throttled streams share.
-    shared_window: i64,
-    /// The streams whose window may need an update.
+    /// The size and the sizing period of the connection's window, which bound a throttled stream's too.
+    link: (i64, Duration),
+    /// The streams that have an unsent update.
     due: Vec<u32>,
-    /// The connection's task, while the windows are restricted.
+    /// The connection's task, unless it has been woken.
     writer: Option<Waker>,
-    /// The number of readers that are waiting for data.
-    starved: usize,
     unread_bytes: usize,
     unread_frames: usize,
     /// The most frames that were unread at once. h2 keeps the memory for those until the connection closes.
     peak_frames: usize,
     /// The sum of the streams' promises.
     promised: i64,
-    /// Charges those during a throttle, and the frame memory that is not in use. They are no reason to throttle this connection.
+    /// Charges those, and the frame memory that is not in use. They are no reason to throttle this connection.
     spare: Reservation,
-    /// The data received beyond the throttled windows.
+    /// The data received beyond the windows.
     overrun: i64,
     /// The time since which no expected data has arrived.
     stalled_since: Option<Instant>,
@@ -88,16 +97,16 @@ struct Stream {
     received: i64,
     consumed: i64,
     unread_frames: usize,
-    /// The sum of h2's WINDOW_UPDATE frames, and of those that the peer was sent.
-    ceiling: i64,
+    /// The sum of the stream's WINDOW_UPDATE frames, and the part of it that is not yet sent.
     granted: i64,
+    unsent: i64,
     /// The end of the message that the reader has memory for.
     expected: i64,
     /// Whether the reader announces its messages in that way.
     is_announcing: bool,
-    /// The position up to which a throttled peer may send.
-    wanted: i64,
-    /// The part of that window that is neither used nor expected.
+    /// The size of the window during the current throttle, once the stream has been read.
+    sizer: Option<Box<WindowSizer>>,
+    /// The grants that are neither used nor expected. Unlike the initial window, they cannot be taken back.
     promised: i64,
     /// Whether the reader is waiting for data.
     is_starved: bool,
@@ -112,15 +121,14 @@ impl Streams {
             open: BTreeMap::new(),
             last_id: 0,
             max_id: u32::MAX,
-            h2_initial: DEFAULT_WINDOW_BYTES,
+            window: DEFAULT_WINDOW_BYTES,
             initial: DEFAULT_WINDOW_BYTES,
             is_throttled: false,
             changed_at: None,
             awaits_ack: true,
-            shared_window: 0,
+            link: (0, Duration::ZERO),
             due: Vec::new(),
             writer: None,
-            starved: 0,
             unread_bytes: 0,
             unread_frames: 0,
             peak_frames: 0,
@@ -138,7 +146,7 @@ impl Streams {
     /// Records a HEADERS frame. Returns whether it opens a stream, and is not a request's trailers.
     pub(super) fn receive_headers(&mut self, id: u32, is_end: bool) -> bool {
         if id <= self.last_id || id > self.max_id {
-            self.end(id);
+            self.end_if(id, true);
             return false;
         }
         self.last_id = id;
@@ -152,21 +160,22 @@ impl Streams {
         true
     }
 
-    /// Records a DATA frame. Fails if the peer ignores the throttle.
+    /// Records a DATA frame. Fails if the peer ignores its windows.
     #[inline]
     pub(super) fn receive_data(&mut self, id: u32, len: usize, is_end: bool) -> io::Result<()> {
         let Some(stream) = self.open.get_mut(&id) else {
             return Ok(());
         };
-        stream.is_ended |= is_end;
         if len == 0 {
+            self.end_if(id, is_end);
             return Ok(());
         }
+        stream.is_ended |= is_end;
         if stream.received < stream.expected {
             self.stalled_since = None;
         }
         // A reader that still wants data polls again.
-        self.starved -= usize::from(std::mem::take(&mut stream.is_starved));
+        stream.is_starved = false;
         stream.received += len as i64;
         stream.unread_frames += 1;
         self.promised += stream.update_promise();
@@ -174,14 +183,12 @@ impl Streams {
         self.unread_bytes += len;
         self.unread_frames += 1;
         self.charge();
-        if !self.is_throttled {
-            return Ok(());
-        }
         self.overrun += beyond.max(0);
         // Until the peer has seen the throttle, it may use all of the connection's window.
         let is_enforced = !self.is_throttling() || self.memory.is_overdrawn();
-        let is_wasteful =
-            len < FRAME_BYTES && self.unread_frames * FRAME_BYTES > MAX_FRAME_OVERHEAD_BYTES;
+        let is_wasteful = self.is_throttled
+            && len < FRAME_BYTES
+            && self.unread_frames * FRAME_BYTES > MAX_FRAME_OVERHEAD_BYTES;
         if (self.overrun > MAX_OVERRUN_BYTES && is_enforced)
             || (is_wasteful && self.memory.is_exhausted())
         {
@@ -190,16 +197,23 @@ impl Streams {
         Ok(())
     }
 
-    fn end(&mut self, id: u32) {
-        if let Some(stream) = self.open.get_mut(&id) {
+    /// Records that `bytes` of the latest DATA frame are padding, which the reader does not see.
+    pub(super) fn receive_padding(&mut self, id: u32, bytes: usize, is_whole_frame: bool) {
+        self.consume(id, bytes, is_whole_frame);
+    }
+
+    fn end_if(&mut self, id: u32, is_end: bool) {
+        if let Some(stream) = self.open.get_mut(&id).filter(|_| is_end) {
             stream.is_ended = true;
+            self.promised += stream.update_promise();
+            self.charge();
         }
     }
 
     /// Records that a stream was reset, or that its response has ended. It may never have reached a reader.
     pub(super) fn close(&mut self, id: u32, is_reset: bool) {
-        match self.open.get_mut(&id) {
-            Some(stream) if stream.is_attached => stream.is_ended |= is_reset,
+        match self.open.get(&id) {
+            Some(stream) if stream.is_attached => self.end_if(id, is_reset),
             _ => self.remove(id),
         }
     }
@@ -213,17 +227,9 @@ impl Streams {
         }
     }
 
-    /// Records a WINDOW_UPDATE frame of h2's.
-    pub(super) fn raise_ceiling(&mut self, id: u32, bytes: u32) {
-        if let Some(stream) = self.open.get_mut(&id) {
-            stream.ceiling += i64::from(bytes);
-            self.due.push(id);
-        }
-    }
-
-    /// Records the `initial` window in h2's only SETTINGS frame.
-    pub(super) fn start(&mut self, initial: u32) {
-        (self.h2_initial, self.initial) = (initial.into(), initial.into());
+    /// Records the `window` in the server's first SETTINGS frame.
+    pub(super) fn start(&mut self, window: u32) {
+        (self.window, self.initial) = (window.into(), window.into());
     }
 
     /// Records an acknowledgement of SETTINGS. Returns whether it is for an inserted frame, so that h2 must not see it.
@@ -240,63 +246,46 @@ impl Streams {
         self.is_throttled && (self.awaits_ack || self.initial > THROTTLED_WINDOW_BYTES)
     }
 
-    /// Appends the frames that are due. `shared_window` returns the size of the connection's window.
+    /// Appends the frames that are due.
     #[inline]
-    pub(super) fn write_frames(
-        &mut self,
-        output: &mut Vec<u8>,
-        writer: &Waker,
-        shared_window: impl FnOnce() -> usize,
-    ) {
-        if self.is_restricted() || self.is_full() {
-            self.shared_window = shared_window() as i64;
-            self.adapt(output);
-            self.writer = self.is_restricted().then(|| writer.clone());
+    pub(super) fn write_frames(&mut self, output: &mut Vec<u8>, writer: &Waker, pacer: &Pacer) {
+        let is_full = self.is_full(pacer.uncharged());
+        if self.is_throttled || is_full {
+            self.link = (pacer.size() as i64, pacer.period());
+            self.adapt(output, is_full);
+        }
+        if !self.writer.as_ref().is_some_and(|it| it.will_wake(writer)) {
+            self.writer = Some(writer.clone());
         }
         for id in self.due.drain(..) {
-            let Some(stream) = self.open.get_mut(&id).filter(|it| !it.is_ended) else {
-                continue;
-            };
-            let usual = if self.is_throttled {
-                0
-            } else {
-                self.initial + stream.ceiling
-            };
-            let limit = usual
-                .max(stream.wanted)
-                .min(self.h2_initial + stream.ceiling);
-            if let Ok(increment @ 1..) = u32::try_from(limit - self.initial - stream.granted) {
-                stream.granted += i64::from(increment);
-                push_window_update(output, id, increment);
+            if let Some(stream) = self.open.get_mut(&id).filter(|it| !it.is_ended) {
+                push_window_update(output, id, std::mem::take(&mut stream.unsent) as u32);
             }
         }
     }
 
-    /// Returns whether the windows are smaller than h2's, so that a reader may need more than h2's updates.
+    /// Returns whether the connection holds its share of the memory, or would if the peer used its `uncharged` window.
     #[inline]
-    fn is_restricted(&self) -> bool {
-        self.is_throttled || self.initial < self.h2_initial
-    }
-
-    #[inline]
-    fn is_full(&self) -> bool {
+    fn is_full(&self, uncharged: usize) -> bool {
         self.unread_frames > MAX_UNREAD_FRAMES
             || self.reservation.is_full()
             || self.messages.is_full()
+            || (uncharged > 0 && uncharged > self.reservation.budget().max_bytes())
     }
 
     /// Starts or ends the throttle, and announces the initial window that goes with that.
     #[cold]
-    fn adapt(&mut self, output: &mut Vec<u8>) {
+    fn adapt(&mut self, output: &mut Vec<u8>, is_full: bool) {
         let has_room = |account: &ByteBudget| account.bytes() < account.max_bytes() / 2;
         let is_settled = self
             .changed_at
             .is_none_or(|at| at.elapsed() >= MIN_THROTTLE_TIME);
         let may_open = is_settled
+            && !is_full
             && has_room(self.reservation.budget())
             && has_room(&self.messages)
             && self.unread_frames < MAX_UNREAD_FRAMES / 2;
-        if !self.is_throttled && self.is_full() {
+        if !self.is_throttled && is_full {
             (self.is_throttled, self.overrun) = (true, 0);
             if self.unread_frames <= MAX_UNREAD_FRAMES {
                 telemetry::memory_budget_reached(&self.messages);
@@ -309,11 +298,8 @@ impl Streams {
         let initial = if self.is_throttled && self.initial > THROTTLED_WINDOW_BYTES {
             THROTTLED_WINDOW_BYTES
         } else if may_open {
-            // No stream may get more than h2 accepts. The lead of the throttled grants shrinks as h2 catches up.
-            let open = self.open.values().filter(|it| !it.is_ended);
-            let lead = open.map(|it| it.granted - it.ceiling).max().unwrap_or(0);
             self.is_throttled = false;
-            self.h2_initial - lead.max(0)
+            self.window
         } else {
             return;
         };
@@ -322,35 +308,12 @@ impl Streams {
             self.awaits_ack = true;
             push_initial_window(output, initial as u32);
         }
-        let is_restricted = self.is_restricted();
-        for (id, stream) in &mut self.open {
-            if !is_restricted {
-                stream.wanted = 0;
-            } else if stream.is_starved {
-                // The reader may be idle for good. Its window grows when it reads.
-                stream.want_more(MIN_STEP_BYTES);
-            }
-            self.promised += stream.update_promise();
-            self.due.push(*id);
+        self.open.values_mut().for_each(|it| it.sizer = None);
+        // These readers do not poll again until data arrives.
+        let starved = self.open.iter().filter(|(_, it)| it.is_starved);
+        for id in Vec::from_iter(starved.map(|(id, _)| *id)) {
+            self.refill(id, 0);
         }
-        self.charge();
-    }
-
-    /// Returns the window of a throttled stream that is being read.
-    fn step(&self) -> i64 {
-        // A reader may stop at any time and leave its window full, so an exhausted budget must allow for all streams.
-        let sharers = match self.memory.is_exhausted() {
-            true => self.open.len(),
-            false => self.starved,
-        };
-        // An unused grant keeps the throttle from ending in full: it lowers the next initial window, and so do h2's updates,
-        // which lag by up to a third. After the throttle, a grant only keeps that window from rising further.
-        let max = match self.is_throttled {
-            true => self.h2_initial / 8 * 5,
-            false => self.h2_initial,
-        };
-        let step = (self.shared_window / sharers.max(1) as i64).min(max);
-        step.max(MIN_STEP_BYTES)
     }
 
     /// Hands a stream to its reader. Returns `false`, and forgets the stream, if it has arrived whole and is too small to matter.
@@ -394,35 +357,62 @@ impl Streams {
     /// an update.
     #[inline]
     pub(super) fn read(&mut self, id: u32, len: Option<usize>) -> Option<Waker> {
-        let step = self.is_restricted().then(|| self.step());
         let stream = self.open.get_mut(&id)?;
-        self.starved = self.starved + usize::from(len.is_none()) - usize::from(stream.is_starved);
         stream.is_starved = len.is_none();
-        if let Some(len @ 1..) = len.filter(|_| stream.unread_frames > 0) {
-            stream.unread_frames -= 1;
-            // The last frame settles the padding, which the reader does not see.
-            let unread = stream.received - stream.consumed;
-            let len = if stream.unread_frames == 0 {
-                unread
-            } else {
-                unread.min(len as i64)
-            };
-            stream.consumed += len;
-            self.unread_bytes -= len as usize;
-            self.unread_frames -= 1;
+        let len = len
+            .unwrap_or(0)
+            .min((stream.received - stream.consumed) as usize);
+        self.consume(id, len, len > 0);
+        let is_due = !self.due.is_empty();
+        self.writer.take_if(|_| is_due)
+    }
+
+    /// Records that `bytes` have left h2's buffer, and whether they were the rest of a frame.
+    #[inline]
+    fn consume(&mut self, id: u32, bytes: usize, ends_frame: bool) {
+        let Some(stream) = self.open.get_mut(&id) else {
+            return;
+        };
+        let frames = usize::from(ends_frame).min(stream.unread_frames);
+        stream.consumed += bytes as i64;
+        stream.unread_frames -= frames;
+        self.unread_bytes -= bytes;
+        self.unread_frames -= frames;
+        self.refill(id, bytes);
+    }
+
+    /// Extends the window of a stream whose reader has just taken `bytes`, if that is worth a frame.
+    #[inline]
+    fn refill(&mut self, id: u32, bytes: usize) {
+        let is_shrunk = self.is_throttled && self.initial <= THROTTLED_WINDOW_BYTES;
+        let Some(stream) = self.open.get_mut(&id) else {
+            return;
+        };
+        let (limit, step) = if is_shrunk {
+            let (shared, period) = self.link;
+            // A reader may stop at any time and leave its window full.
+            let room = self.spare.budget().max_bytes() as i64 - (self.promised - stream.promised);
+            let max = room.min(shared).min(self.window).max(MIN_STEP_BYTES);
+            let step = stream.throttled_window(bytes, period).min(max);
+            let limit = stream.consumed.max(stream.expected) + step;
+            (limit.min(stream.consumed + MAX_LEAD_BYTES), step)
+        } else {
+            (stream.consumed + self.window, self.window)
+        };
+        let increment = limit - self.initial - stream.granted;
+        if increment > step / REFILL_DIVISOR && !stream.is_ended {
+            self.due.extend((stream.unsent == 0).then_some(id));
+            stream.granted += increment;
+            stream.unsent += increment;
         }
-        let is_due = step.is_some_and(|step| stream.want_more(step));
         self.promised += stream.update_promise();
         self.charge();
-        is_due.then(|| self.due.push(id))?;
-        self.writer.take()
     }
 
     pub(super) fn remove(&mut self, id: u32) {
         if let Some(stream) = self.open.remove(&id) {
             self.unread_bytes -= (stream.received - stream.consumed) as usize;
             self.unread_frames -= stream.unread_frames;
-            self.starved -= usize::from(stream.is_starved);
             self.promised -= stream.promised;
             if stream.received < stream.expected {
                 self.stalled_since = None;
@@ -435,12 +425,8 @@ impl Streams {
     fn charge(&mut self) {
         self.peak_frames = self.peak_frames.max(self.unread_frames);
         let spare_frames = self.peak_frames - self.unread_frames;
-        let promised = if self.is_throttled {
-            self.promised as usize
-        } else {
-            0
-        };
-        self.spare.set_coarse(spare_frames * FRAME_BYTES + promised);
+        self.spare
+            .set_coarse(spare_frames * FRAME_BYTES + self.promised as usize);
         self.reservation
             .set_coarse(self.unread_bytes + self.unread_frames * FRAME_BYTES);
     }
@@ -450,25 +436,24 @@ impl Stream {
     /// Recomputes the promise, and returns its change.
     #[inline]
     fn update_promise(&mut self) -> i64 {
-        let promised = (self.wanted - self.received.max(self.expected)).max(0);
+        let unused = self.granted - self.received.max(self.expected);
+        let promised = if self.is_ended { 0 } else { unused.max(0) };
         promised - std::mem::replace(&mut self.promised, promised)
     }
 
-    /// Extends the throttled window of a stream that is being read, once a sixteenth of it is used. Returns whether it has grown.
-    fn want_more(&mut self, step: i64) -> bool {
-        // The window follows what was read. It starts small if the reader may still turn down the first message.
-        let first = if self.is_announcing {
-            THROTTLED_WINDOW_BYTES
-        } else {
-            FIRST_STEP_BYTES
+    /// Records that the reader has taken `bytes` during a throttle, and returns the window that keeps up with it.
+    fn throttled_window(&mut self, bytes: usize, period: Duration) -> i64 {
+        // The window starts small if the reader may still turn down the first message.
+        let first = match self.is_announcing {
+            true => THROTTLED_WINDOW_BYTES,
+            false => FIRST_STEP_BYTES,
         };
-        let step = step.min(self.consumed.max(first));
-        let position = self.consumed.max(self.expected);
-        let is_low = !self.is_ended && self.wanted < position + step - step / 16;
-        if is_low {
-            self.wanted = position + step;
+        let new = || Box::new(WindowSizer::new(first as usize, period));
+        let sizer = self.sizer.get_or_insert_with(new);
+        if bytes > 0 {
+            sizer.record(bytes);
         }
-        is_low
+        sizer.window() as i64
     }
 }
 

@@ -19,9 +19,11 @@ impl Window {
     /// so a larger window would make a slow reader look stalled to the server.
     pub(crate) const PER_CALL: Self = Self(2 << 20);
 
+    pub(crate) const MAX: Self = Self(1 << 30);
+
     /// Creates a stream window of `bytes`, clamped to between 64 KiB and 1 GiB.
     pub(crate) fn new(bytes: usize) -> Self {
-        Self(bytes.clamp(64 << 10, 1 << 30) as u32)
+        Self(bytes.clamp(64 << 10, Self::MAX.0 as usize) as u32)
     }
 
     pub(crate) fn stream(self) -> u32 {

@@ -15,7 +15,7 @@ use tonic::body::Body;
 use tonic::transport::server::Connected;
 
 use super::{AcceptedConnection, Origin};
-use crate::net::flow::{FlowControl, InboundStreams};
+use crate::net::flow::{Announced, FlowControl, InboundStreams};
 use crate::net::io::{DIRECT_MARKER, HEADER_BYTES, Http2Io, IoBudget, KeepAlive, PREFACE};
 use crate::observe::telemetry;
 use crate::rpc::{Deadline, DeadlineTimer, Side};
@@ -73,8 +73,8 @@ pub(crate) struct ClosePolicy {
     pub(crate) silence_timeout: Option<Duration>,
     /// How long clients may stay on a connection after its GOAWAY, and how long a close lingers.
     pub(crate) grace: Duration,
-    /// The limit on concurrent streams that clients are told, if h2 enforces a higher one.
-    pub(crate) announced_streams: Option<u32>,
+    /// `None` leaves h2's settings as they are.
+    pub(crate) announced: Option<Announced>,
 }
 
 impl ServerConnection {
@@ -90,7 +90,7 @@ impl ServerConnection {
             accepted.connection,
             &policy.memory,
             inbound.clone(),
-            policy.announced_streams,
+            policy.announced,
         );
         let connection = Http2Io::new(Box::pin(connection), Side::Server, policy.keep_alive);
         let hop = Hop {

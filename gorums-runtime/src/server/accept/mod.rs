@@ -1,10 +1,10 @@
 //! Accepts connections, up to a limit.
 
 mod connection;
-mod stream_limit;
+mod settings;
 
 pub(crate) use connection::{ClosePolicy, ConnectionInfo, ServerConnection};
-pub(crate) use stream_limit::tolerate_bursts;
+pub(crate) use settings::raise_limits;
 
 use std::io;
 use std::pin::Pin;

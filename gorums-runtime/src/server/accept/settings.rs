@@ -1,0 +1,77 @@
+//! Separates the HTTP/2 settings that clients are told from the higher ones that h2 enforces.
+
+use std::io;
+
+use futures::stream;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
+use tonic::service::Routes;
+use tonic::transport::Server;
+
+use super::{AcceptedConnection, ClosePolicy, ServerConnection};
+use crate::net::flow::Announced;
+use crate::net::io::{PREFACE, Setting, Window, frame_len};
+
+/// The lowest limit on concurrent streams that RFC 9113 recommends, which clients assume until they learn the real one.
+///
+/// HAProxy assigns that many streams to a new connection. It passes a refusal on, and the client cannot tell that from a broken
+/// connection. The surplus streams must not wait either: the streams ahead of them may never end, and their unread data could
+/// fill the connection's window.
+const MIN_ENFORCED_STREAMS: u32 = 100;
+
+/// More than a server writes before its first response.
+const PIPE_BYTES: usize = 1024;
+
+/// The largest window that HTTP/2 allows.
+const MAX_WINDOW_BYTES: u32 = u32::MAX >> 1;
+
+/// Raises the limits of `transport`, and stores the former ones in `policy` for connections to announce. `window` is that of
+/// `transport`, or `None` if the user may have changed its settings.
+pub(crate) async fn raise_limits(
+    transport: Server,
+    window: Option<Window>,
+    policy: &mut ClosePolicy,
+) -> Server {
+    // The filter sizes all windows. A connection window of h2's would fill up with the requests that wait for memory.
+    let mut transport = transport
+        .initial_connection_window_size(MAX_WINDOW_BYTES)
+        .http2_adaptive_window(None);
+    let frame = match window {
+        Some(_) => Vec::new(),
+        None => first_frame(transport.clone(), policy)
+            .await
+            .unwrap_or_default(),
+    };
+    let configured = Setting::InitialWindow
+        .get(&frame)
+        .map(|it| it.min(Window::MAX.stream()));
+    let window = configured.unwrap_or(window.unwrap_or(Window::NODE_STREAM).stream());
+    // A limit of 0 asks for refusals.
+    let is_low = |limit: &u32| (1..MIN_ENFORCED_STREAMS).contains(limit);
+    let max_streams = Setting::MaxConcurrentStreams.get(&frame).filter(is_low);
+    if max_streams.is_some() {
+        transport = transport.max_concurrent_streams(MIN_ENFORCED_STREAMS);
+    }
+    policy.announced = Some(Announced {
+        window,
+        max_streams,
+    });
+    transport.initial_stream_window_size(MAX_WINDOW_BYTES)
+}
+
+/// Returns the SETTINGS frame of `transport`. tonic 0.14 does not expose its settings, so they are read from a handshake in memory.
+async fn first_frame(mut transport: Server, policy: &ClosePolicy) -> Option<Vec<u8>> {
+    let (mut near, far) = duplex(PIPE_BYTES);
+    near.write_all(PREFACE).await.ok()?;
+    // With this type of connection, hyper's server is compiled only once.
+    let far = ServerConnection::new(AcceptedConnection::new(far, |_| {}), None, policy.clone());
+    let incoming = stream::iter([io::Result::Ok(far)]);
+    let router = transport.add_routes(Routes::default());
+    router.serve_with_incoming(incoming).await.ok()?;
+    let mut output = Vec::with_capacity(PIPE_BYTES);
+    while frame_len(&output).is_none_or(|len| output.len() < len) {
+        if near.read_buf(&mut output).await.ok()? == 0 {
+            return None;
+        }
+    }
+    Some(output)
+}
