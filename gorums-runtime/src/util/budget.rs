@@ -27,8 +27,9 @@ const COARSE_STEP_BYTES: usize = 64 * 1024;
 pub(crate) struct MemoryBudget {
     limit: usize,
     used: AtomicUsize,
-    /// The part of `used` that is promised to senders, and not yet received.
+    /// The parts of `used` that are promised to senders, and not yet received.
     windows: AtomicUsize,
+    grants: AtomicUsize,
     /// Notified whenever usage has fallen by another 256th of the limit.
     freed: Notify,
     warnings: Mutex<WarningLimit>,
@@ -46,6 +47,8 @@ pub(crate) enum Purpose {
     Window {
         is_long: bool,
     },
+    /// The windows of throttled streams. An idle stream keeps its own for ever, so they have a small part of the budget to themselves.
+    Grants,
 }
 
 impl MemoryBudget {
@@ -54,6 +57,7 @@ impl MemoryBudget {
             limit: limit.max(MIN_MEMORY_BYTES),
             used: AtomicUsize::new(0),
             windows: AtomicUsize::new(0),
+            grants: AtomicUsize::new(0),
             freed: Notify::new(),
             warnings: Mutex::default(),
         }
@@ -89,14 +93,16 @@ impl MemoryBudget {
     /// Returns the size at which an account is full.
     fn threshold(&self, purpose: Purpose) -> usize {
         let for_requests = self.free().saturating_sub(self.limit / 8);
+        let promisable = |promised: &AtomicUsize, divisor: usize| {
+            (for_requests / 2).min((self.limit / divisor).saturating_sub(promised.load(Relaxed)))
+        };
         match purpose {
             Purpose::Requests => for_requests.saturating_mul(2).max(MIN_SHARE_BYTES),
             Purpose::Unread => (for_requests / 2).max(MIN_SHARE_BYTES),
             Purpose::Replies => (self.free() / 2).max(MIN_SHARE_BYTES),
-            Purpose::Window { is_long } => {
-                let max = self.limit / if is_long { 4 } else { 16 };
-                (for_requests / 2).min(max.saturating_sub(self.windows.load(Relaxed)))
-            }
+            Purpose::Window { is_long: true } => promisable(&self.windows, 4),
+            Purpose::Window { is_long: false } => promisable(&self.windows, 16),
+            Purpose::Grants => promisable(&self.grants, 8),
         }
     }
 
@@ -107,16 +113,24 @@ impl MemoryBudget {
         self.free().saturating_mul(2).max(min)
     }
 
+    fn promised(&self, purpose: Purpose) -> Option<&AtomicUsize> {
+        match purpose {
+            Purpose::Window { .. } => Some(&self.windows),
+            Purpose::Grants => Some(&self.grants),
+            Purpose::Requests | Purpose::Unread | Purpose::Replies => None,
+        }
+    }
+
     fn add(&self, purpose: Purpose, bytes: usize) {
-        if let Purpose::Window { .. } = purpose {
-            self.windows.fetch_add(bytes, Relaxed);
+        if let Some(promised) = self.promised(purpose) {
+            promised.fetch_add(bytes, Relaxed);
         }
         self.used.fetch_add(bytes, SeqCst);
     }
 
     fn subtract(&self, purpose: Purpose, bytes: usize) {
-        if let Purpose::Window { .. } = purpose {
-            self.windows.fetch_sub(bytes, Relaxed);
+        if let Some(promised) = self.promised(purpose) {
+            promised.fetch_sub(bytes, Relaxed);
         }
         let (before, step) = (self.used.fetch_sub(bytes, SeqCst), self.limit / 256);
         if before / step != (before - bytes) / step {
@@ -353,12 +367,15 @@ mod tests {
             Purpose::Replies,
             Purpose::Window { is_long: true },
             Purpose::Window { is_long: false },
+            Purpose::Grants,
         ];
         for seed in 0..50 {
             let mut rng = fastrand::Rng::with_seed(seed);
             let memory = Arc::new(MemoryBudget::new(128 * MIB));
             let mut accounts: Vec<_> = (0..rng.usize(1..40))
-                .map(|_| Reservation::new(&memory.account(purposes[rng.usize(..5)]), 0))
+                .map(|_| {
+                    Reservation::new(&memory.account(purposes[rng.usize(..purposes.len())]), 0)
+                })
                 .collect();
             let max_used = 128 * MIB + accounts.len() * 2 * MIN_SHARE_BYTES;
             for _ in 0..200 {
@@ -376,6 +393,7 @@ mod tests {
             drop(accounts);
             assert_eq!(memory.free(), 128 * MIB);
             assert_eq!(memory.windows.load(SeqCst), 0);
+            assert_eq!(memory.grants.load(SeqCst), 0);
         }
     }
 

@@ -1,5 +1,7 @@
 //! Clients that write HTTP/2 by hand, and do what h2 never does.
 
+use std::io;
+
 use gorums_runtime::testing::{Link, Socket};
 use gorums_runtime::{Context, Server};
 use prost::Message;
@@ -8,7 +10,7 @@ use tests::generated::courier::courier_gorums::{CourierReplica, CourierReplicaSe
 use tests::generated::courier::{Parcel, Task};
 use tests::soon;
 use tests::waiting::Events;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::{Instant, sleep};
 use tonic::{Status, Streaming};
@@ -32,6 +34,15 @@ fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
 
 fn padded(payload: &[u8]) -> Vec<u8> {
     [&[20], payload, &[0; 20]].concat()
+}
+
+/// Reads a frame, and returns its header and payload.
+async fn read_frame(input: &mut (impl AsyncRead + Unpin)) -> io::Result<([u8; 9], Vec<u8>)> {
+    let mut header = [0; 9];
+    input.read_exact(&mut header).await?;
+    let mut payload = vec![0; usize::from(header[1]) << 8 | usize::from(header[2])];
+    input.read_exact(&mut payload).await?;
+    Ok((header, payload))
 }
 
 /// Returns the HPACK block of a call to `method`.
@@ -113,12 +124,9 @@ async fn padding_is_returned_to_the_window() {
         // h2 tolerates only a few frames that have nothing but padding.
         let payload = padded(if index % 200 == 0 { &[] } else { &[0; 5] });
         while window < payload.len() {
-            let (mut header, mut body) = ([0; 9], Vec::new());
-            soon("an update", input.read_exact(&mut header))
+            let (header, body) = soon("an update", read_frame(&mut input))
                 .await
                 .expect("it is open");
-            body.resize(header[2].into(), 0);
-            input.read_exact(&mut body).await.expect("it is open");
             if (header[3], header[8]) == (WINDOW_UPDATE, 1) {
                 window += u32::from_be_bytes(body.try_into().expect("one word")) as usize;
             }
@@ -131,6 +139,33 @@ async fn padding_is_returned_to_the_window() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn reader_keeps_a_window_in_a_throttle_after_a_frame_of_padding() {
+    let courier = Courier::default();
+    courier.gate.open();
+    let host = Host::start(Server::new(courier.router()).memory_budget(MIB));
+    let mut socket = connect(&host).await;
+    // These are 2000 empty messages.
+    for bytes in [
+        frame(HEADERS, END_HEADERS, 1, &header_block("Upload")),
+        frame(DATA, 0, 1, &[0; 10_000]),
+        frame(DATA, PADDED, 1, &padded(&[])),
+        // The memory for this call's message throttles the connection.
+        frame(HEADERS, END_HEADERS, 3, &header_block("Call")),
+        frame(DATA, 0, 3, &[0, 0, 16, 0, 0]),
+        frame(SETTINGS, ACK, 0, &[]),
+    ] {
+        socket.write_all(&bytes).await.expect("it is open");
+        sleep(SECOND).await;
+    }
+    while soon("an update", read_frame(&mut socket))
+        .await
+        .expect("it is open")
+        .0[3..]
+        != [WINDOW_UPDATE, 0, 0, 0, 0, 1]
+    {}
+}
+
+#[tokio::test(start_paused = true)]
 async fn client_that_ignores_flow_control_loses_its_connection() {
     for acknowledges in [false, true] {
         let host = Host::start(Server::new(Courier::default().router()).memory_budget(16 * MIB));
@@ -139,10 +174,7 @@ async fn client_that_ignores_flow_control_loses_its_connection() {
         output.write_all(&headers).await.expect("it is open");
         let (acks, mut owed) = tokio::sync::mpsc::unbounded_channel();
         tokio::spawn(async move {
-            let mut header = [0; 9];
-            while input.read_exact(&mut header).await.is_ok() {
-                let mut payload = vec![0; usize::from(header[1]) << 8 | usize::from(header[2])];
-                input.read_exact(&mut payload).await.ok()?;
+            while let Ok((header, payload)) = read_frame(&mut input).await {
                 // The server's first SETTINGS frame has several parameters.
                 if acknowledges && header[3] == SETTINGS && payload.len() == 6 {
                     acks.send(frame(SETTINGS, ACK, 0, &[])).ok()?;
@@ -190,11 +222,9 @@ async fn waiting_requests_fail_if_the_admitted_ones_stop_arriving() {
     }
     let (start, mut header) = (Instant::now(), [0; 9]);
     while header[3] != HEADERS {
-        soon("a response", socket.read_exact(&mut header))
+        (header, _) = soon("a response", read_frame(&mut socket))
             .await
             .expect("it is open");
-        let mut payload = vec![0; header[2].into()];
-        socket.read_exact(&mut payload).await.expect("it is open");
     }
     assert_eq!(start.elapsed().as_secs(), 5);
     assert!(header[8] > 20, "the first requests were admitted");

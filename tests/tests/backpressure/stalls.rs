@@ -22,33 +22,43 @@ use crate::SECOND;
 
 const PARCEL_BYTES: usize = MIB / 16;
 
-/// A replica whose uploads stop at a parcel with [`Task::Wait`] while it is stalled.
+/// A replica whose handlers stop at a parcel with [`Task::Wait`] while it is stalled.
 #[derive(Clone, Default)]
 struct Replica {
     is_stalled: watch::Sender<bool>,
     /// The parcels that have left the clients, and have not reached a handler.
     unread: Arc<AtomicUsize>,
+    calls: Arc<AtomicUsize>,
 }
 
 impl CourierReplica for Replica {
-    async fn call(&self, _: &Context, _: Parcel) -> Result<Parcel, Status> {
+    async fn call(&self, _: &Context, request: Parcel) -> Result<Parcel, Status> {
+        self.calls.fetch_add(1, Ordering::Relaxed);
+        self.pass(&request).await;
         Ok(Parcel::default())
     }
 
     async fn post(&self, _: &Context, _: Parcel) {}
 
     async fn upload(&self, _: &Context, mut requests: Streaming<Parcel>) -> Result<Parcel, Status> {
-        let mut is_stalled = self.is_stalled.subscribe();
         while let Some(request) = requests.message().await? {
             self.unread.fetch_sub(1, Ordering::Relaxed);
-            let may_pass = |is_stalled: &bool| !is_stalled || request.task() != Task::Wait;
-            is_stalled.wait_for(may_pass).await.expect("it is open");
+            self.pass(&request).await;
         }
         Ok(Parcel::default())
     }
 }
 
 impl Replica {
+    async fn pass(&self, request: &Parcel) {
+        let may_pass = |is_stalled: &bool| !is_stalled || request.task() != Task::Wait;
+        self.is_stalled
+            .subscribe()
+            .wait_for(may_pass)
+            .await
+            .expect("it is open");
+    }
+
     fn serve(&self, link: Link, budget: usize, window: usize) -> Host {
         let server = Server::new(CourierReplicaServer::new(self.clone()));
         Host::behind(link, server.memory_budget(budget).window_size(window))
@@ -168,4 +178,38 @@ async fn upload_fills_a_long_link_during_a_throttle_and_after_it() {
         replica.is_stalled.send_replace(false);
         sleep(30 * SECOND).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn uploads_that_are_idle_after_a_throttle_leave_most_of_the_budget_to_others() {
+    const BUDGET: usize = 32 * MIB;
+    let replica = Replica::default();
+    let host = replica.serve(Link::new().with_delay(SECOND / 20), BUDGET, 4 * MIB);
+    let (mut idle, mut tasks) = (Vec::new(), JoinSet::new());
+    for _ in 0..8 {
+        let (manager, channel) = host.channel().await;
+        replica.is_stalled.send_replace(true);
+        for task in [
+            Task::Wait,
+            Task::Wait,
+            Task::Wait,
+            Task::Answer,
+            Task::Answer,
+        ] {
+            let upload = replica.upload(&channel, &mut tasks);
+            upload.unbounded_send((task, 80)).expect("it is open");
+            idle.push((upload, manager.clone()));
+            sleep(2 * SECOND).await;
+        }
+        replica.is_stalled.send_replace(false);
+        sleep(30 * SECOND).await;
+    }
+    replica.is_stalled.send_replace(true);
+    let (_manager, channel) = host.channel().await;
+    for mut client in vec![CourierClient::new(channel); 32] {
+        tasks.spawn(async move { drop(client.call(parcel(Task::Wait, MIB)).await) });
+    }
+    sleep(30 * SECOND).await;
+    let admitted = replica.calls.load(Ordering::Relaxed);
+    assert!(admitted * MIB >= BUDGET * 2 / 5, "{admitted} calls");
 }

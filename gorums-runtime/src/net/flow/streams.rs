@@ -77,7 +77,8 @@ pub(super) struct Streams {
     peak_frames: usize,
     /// The sum of the streams' promises.
     promised: i64,
-    /// Charges those, and the frame memory that is not in use. They are no reason to throttle this connection.
+    /// Charge those, and the frame memory that is not in use. Neither is a reason to throttle this connection.
+    grants: Reservation,
     spare: Reservation,
     /// The data received beyond the windows.
     overrun: i64,
@@ -133,6 +134,7 @@ impl Streams {
             unread_frames: 0,
             peak_frames: 0,
             promised: 0,
+            grants: Reservation::new(&memory.account(Purpose::Grants), 0),
             spare: Reservation::new(&memory.account(Purpose::Unread), 0),
             overrun: 0,
             stalled_since: None,
@@ -200,6 +202,10 @@ impl Streams {
     /// Records that `bytes` of the latest DATA frame are padding, which the reader does not see.
     pub(super) fn receive_padding(&mut self, id: u32, bytes: usize, is_whole_frame: bool) {
         self.consume(id, bytes, is_whole_frame);
+        // h2 drops an empty frame without waking the reader.
+        if let Some(stream) = self.open.get_mut(&id).filter(|_| is_whole_frame) {
+            stream.is_starved = stream.unread_frames == 0;
+        }
     }
 
     fn end_if(&mut self, id: u32, is_end: bool) {
@@ -391,7 +397,7 @@ impl Streams {
         let (limit, step) = if is_shrunk {
             let (shared, period) = self.link;
             // A reader may stop at any time and leave its window full.
-            let room = self.spare.budget().max_bytes() as i64 - (self.promised - stream.promised);
+            let room = (self.grants.budget().max_bytes() as i64 + stream.promised) / 2;
             let max = room.min(shared).min(self.window).max(MIN_STEP_BYTES);
             let step = stream.throttled_window(bytes, period).min(max);
             let limit = stream.consumed.max(stream.expected) + step;
@@ -425,8 +431,8 @@ impl Streams {
     fn charge(&mut self) {
         self.peak_frames = self.peak_frames.max(self.unread_frames);
         let spare_frames = self.peak_frames - self.unread_frames;
-        self.spare
-            .set_coarse(spare_frames * FRAME_BYTES + self.promised as usize);
+        self.spare.set_coarse(spare_frames * FRAME_BYTES);
+        self.grants.set_coarse(self.promised as usize);
         self.reservation
             .set_coarse(self.unread_bytes + self.unread_frames * FRAME_BYTES);
     }
