@@ -64,9 +64,30 @@ impl Replica {
         Host::behind(link, server.memory_budget(budget).window_size(window))
     }
 
+    /// Checks that a new client's calls can hold 40 % of the `budget`.
+    async fn assert_has_room(&self, host: &Host, budget: usize) {
+        self.is_stalled.send_replace(true);
+        let (_manager, channel) = host.channel().await;
+        let calls = vec![CourierClient::new(channel); budget / MIB].into_iter();
+        let _calls =
+            JoinSet::from_iter(calls.map(async |mut it| it.call(parcel(Task::Wait, MIB)).await));
+        sleep(30 * SECOND).await;
+        let admitted = self.calls.load(Ordering::Relaxed);
+        assert!(admitted * MIB >= budget * 2 / 5, "{admitted} calls");
+    }
+
     /// Starts an upload in `tasks`. Each message to the returned sender makes it send a number of parcels.
     fn upload(
         &self,
+        channel: &NodeChannel,
+        tasks: &mut JoinSet<()>,
+    ) -> UnboundedSender<(Task, usize)> {
+        self.upload_of(PARCEL_BYTES, channel, tasks)
+    }
+
+    fn upload_of(
+        &self,
+        bytes: usize,
         channel: &NodeChannel,
         tasks: &mut JoinSet<()>,
     ) -> UnboundedSender<(Task, usize)> {
@@ -75,8 +96,8 @@ impl Replica {
             CourierClient::new(channel.clone()),
             Arc::clone(&self.unread),
         );
-        let parcels = batches
-            .flat_map(|(task, count)| stream::repeat(parcel(task, PARCEL_BYTES)).take(count));
+        let parcels =
+            batches.flat_map(move |(task, count)| stream::repeat(parcel(task, bytes)).take(count));
         let parcels = parcels.inspect(move |_| _ = unread.fetch_add(1, Ordering::Relaxed));
         tasks.spawn(async move { drop(client.upload(parcels).await.expect("it succeeds")) });
         sender
@@ -204,12 +225,26 @@ async fn uploads_that_are_idle_after_a_throttle_leave_most_of_the_budget_to_othe
         replica.is_stalled.send_replace(false);
         sleep(30 * SECOND).await;
     }
-    replica.is_stalled.send_replace(true);
-    let (_manager, channel) = host.channel().await;
-    for mut client in vec![CourierClient::new(channel); 32] {
-        tasks.spawn(async move { drop(client.call(parcel(Task::Wait, MIB)).await) });
+    replica.assert_has_room(&host, BUDGET).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn thousands_of_uploads_survive_stalls_and_leave_most_of_the_budget_to_others() {
+    const BUDGET: usize = 32 * MIB;
+    let replica = Replica::default();
+    let host = replica.serve(Link::new().with_delay(SECOND / 100), BUDGET, 20 * MIB);
+    let ((_manager, channel), mut tasks) = (host.channel().await, JoinSet::new());
+    let uploads = Vec::from_iter((0..4000).map(|_| replica.upload_of(8000, &channel, &mut tasks)));
+    for _ in 0..2 {
+        sleep(20 * SECOND).await;
+        replica.is_stalled.send_replace(true);
+        for upload in &uploads {
+            upload.unbounded_send((Task::Wait, 6)).expect("it is open");
+        }
+        sleep(4 * SECOND).await;
+        replica.is_stalled.send_replace(false);
     }
-    sleep(30 * SECOND).await;
-    let admitted = replica.calls.load(Ordering::Relaxed);
-    assert!(admitted * MIB >= BUDGET * 2 / 5, "{admitted} calls");
+    sleep(60 * SECOND).await;
+    assert_eq!(replica.unread.load(Ordering::Relaxed), 0);
+    replica.assert_has_room(&host, BUDGET).await;
 }

@@ -24,10 +24,8 @@ use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation};
 /// The initial window of a throttled stream. Small requests fit into it, and so does the length of a larger one.
 const THROTTLED_WINDOW_BYTES: i64 = 1024;
 
-/// The smallest window of a throttled stream that is being read.
+/// The smallest and the first window of a throttled stream that is being read, unless its reader announces its messages.
 const MIN_STEP_BYTES: i64 = 16 * 1024;
-
-/// The first window of such a stream, unless its reader announces its messages.
 const FIRST_STEP_BYTES: i64 = 256 * 1024;
 
 /// The limit on a throttled window. The end of the throttle adds up to 1 GiB, and the sum must stay within h2's window.
@@ -40,7 +38,7 @@ const REFILL_DIVISOR: i64 = 16;
 /// memory.
 const MAX_UNREAD_FRAMES: usize = 32 * 1024;
 
-/// The limit on the overhead of a throttled connection's unread frames, while the budget is exhausted.
+/// The limit on the overhead of a throttled connection's unread frames beyond their data, while the budget is exhausted.
 const MAX_FRAME_OVERHEAD_BYTES: usize = 4 * 1024 * 1024;
 
 /// The data that a peer may send beyond its windows before it loses its connection.
@@ -188,15 +186,19 @@ impl Streams {
         self.overrun += beyond.max(0);
         // Until the peer has seen the throttle, it may use all of the connection's window.
         let is_enforced = !self.is_throttling() || self.memory.is_overdrawn();
-        let is_wasteful = self.is_throttled
-            && len < FRAME_BYTES
-            && self.unread_frames * FRAME_BYTES > MAX_FRAME_OVERHEAD_BYTES;
+        let is_wasteful = self.is_throttled && len < FRAME_BYTES && self.has_tiny_frames();
         if (self.overrun > MAX_OVERRUN_BYTES && is_enforced)
             || (is_wasteful && self.memory.is_exhausted())
         {
             return Err(overrun());
         }
         Ok(())
+    }
+
+    /// Returns whether the unread frames cost far more than their data. Small windows split a few frames of each stream.
+    fn has_tiny_frames(&self) -> bool {
+        let frames = self.unread_frames.saturating_sub(2 * self.open.len());
+        frames * FRAME_BYTES > MAX_FRAME_OVERHEAD_BYTES + self.unread_bytes
     }
 
     /// Records that `bytes` of the latest DATA frame are padding, which the reader does not see.
@@ -398,8 +400,7 @@ impl Streams {
             let (shared, period) = self.link;
             // A reader may stop at any time and leave its window full.
             let room = (self.grants.budget().max_bytes() as i64 + stream.promised) / 2;
-            let max = room.min(shared).min(self.window).max(MIN_STEP_BYTES);
-            let step = stream.throttled_window(bytes, period).min(max);
+            let step = stream.throttled_window(bytes, period, room.min(shared).min(self.window));
             let limit = stream.consumed.max(stream.expected) + step;
             (limit.min(stream.consumed + MAX_LEAD_BYTES), step)
         } else {
@@ -447,19 +448,19 @@ impl Stream {
         promised - std::mem::replace(&mut self.promised, promised)
     }
 
-    /// Records that the reader has taken `bytes` during a throttle, and returns the window that keeps up with it.
-    fn throttled_window(&mut self, bytes: usize, period: Duration) -> i64 {
-        // The window starts small if the reader may still turn down the first message.
-        let first = match self.is_announcing {
-            true => THROTTLED_WINDOW_BYTES,
-            false => FIRST_STEP_BYTES,
+    /// Records that the reader has taken `bytes` during a throttle, and returns the window that keeps up with it, within `max`.
+    fn throttled_window(&mut self, bytes: usize, period: Duration, max: i64) -> i64 {
+        // An announcing reader gets each message whole in any case, and may still turn down the first.
+        let (min, first) = match self.is_announcing {
+            true => (THROTTLED_WINDOW_BYTES, THROTTLED_WINDOW_BYTES),
+            false => (MIN_STEP_BYTES, FIRST_STEP_BYTES),
         };
         let new = || Box::new(WindowSizer::new(first as usize, period));
         let sizer = self.sizer.get_or_insert_with(new);
         if bytes > 0 {
             sizer.record(bytes);
         }
-        sizer.window() as i64
+        (sizer.window() as i64).min(max).max(min)
     }
 }
 
