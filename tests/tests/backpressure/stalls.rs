@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures::channel::mpsc::{UnboundedSender, unbounded};
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use futures::{StreamExt, stream};
 use gorums_runtime::testing::Link;
 use gorums_runtime::{Context, NodeChannel, Server};
@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tonic::{Status, Streaming};
 
-use crate::SECOND;
+use crate::{SECOND, tonic_channel};
 
 const PARCEL_BYTES: usize = MIB / 16;
 
@@ -247,4 +247,26 @@ async fn thousands_of_uploads_survive_stalls_and_leave_most_of_the_budget_to_oth
     sleep(60 * SECOND).await;
     assert_eq!(replica.unread.load(Ordering::Relaxed), 0);
     replica.assert_has_room(&host, BUDGET).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_upload_that_was_read_ahead_is_no_stalled_message() {
+    let replica = Replica::default();
+    let host = replica.serve(Link::new().with_delay(SECOND / 100), 16 * MIB, 20 * MIB);
+    let client = CourierClient::new(tonic_channel(&host, |it| it).await);
+    replica.is_stalled.send_replace(true);
+    let parcels = stream::iter([10, 131_000].map(|bytes| parcel(Task::Wait, bytes)));
+    let mut idle = client.clone();
+    let _idle = tokio::spawn(async move { idle.upload(parcels.chain(stream::pending())).await });
+    for is_stalled in [false, true] {
+        sleep(SECOND).await;
+        replica.is_stalled.send_replace(is_stalled);
+    }
+    let calls = vec![client; 20].into_iter();
+    let calls = calls.map(async |mut it| it.call(parcel(Task::Wait, MIB)).await);
+    let (replies, ()) = tokio::join!(try_join_all(calls), async {
+        sleep(20 * SECOND).await;
+        replica.is_stalled.send_replace(false);
+    });
+    replies.expect("they wait for memory");
 }

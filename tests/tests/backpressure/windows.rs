@@ -15,10 +15,8 @@ use tests::streaming::transfer_client::TransferClient;
 use tests::streaming::transfer_gorums::TransferReplicaServer;
 use tests::{on_both, transfer};
 use tokio::time::{Instant, sleep};
-use tonic::transport::Endpoint;
-use tower::service_fn;
 
-use crate::SECOND;
+use crate::{SECOND, tonic_channel};
 
 /// Returns a link of 620 kB/s, with a buffer that takes all that a window allows.
 fn slow_link() -> Link {
@@ -55,15 +53,13 @@ async fn slow_upload_keeps_a_client_with_a_fixed_ping_timeout() {
     let courier = Courier::default();
     courier.gate.open();
     let host = Host::behind(slow_link(), Server::new(courier.router()));
-    let endpoint = Endpoint::from_static("http://10.0.0.1:4000")
-        .http2_keep_alive_interval(4 * SECOND)
-        .keep_alive_timeout(4 * SECOND);
-    let connector = service_fn(move |_| {
-        std::future::ready(io::Result::Ok(hyper_util::rt::TokioIo::new(host.connect())))
-    });
-    let channel = endpoint.connect_with_connector(connector).await;
+    let channel = tonic_channel(&host, |it| {
+        it.http2_keep_alive_interval(4 * SECOND)
+            .keep_alive_timeout(4 * SECOND)
+    })
+    .await;
     let parcels = futures::stream::iter((0..250).map(|_| parcel(Task::Answer, 32_000)));
-    let mut client = CourierClient::new(channel.expect("it is up"));
+    let mut client = CourierClient::new(channel);
     client.upload(parcels).await.expect("the connection lasts");
 }
 

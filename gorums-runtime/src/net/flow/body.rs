@@ -112,9 +112,9 @@ impl StreamWindow {
         self.streams.lock().is_ended(self.id)
     }
 
-    /// Lets the client send `bytes` more at once, even while the connection is throttled.
-    pub(crate) fn expect(&self, bytes: usize) {
-        self.streams.lock().expect(self.id, bytes);
+    /// Lets the client send the body up to the offset `end` at once, even while the connection is throttled.
+    pub(crate) fn expect(&self, end: u64) {
+        self.streams.lock().expect(self.id, end);
     }
 }
 

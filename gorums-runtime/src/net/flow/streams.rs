@@ -95,6 +95,8 @@ pub(super) struct Streams {
 struct Stream {
     received: i64,
     consumed: i64,
+    /// The part of both that is not in the body.
+    padding: i64,
     unread_frames: usize,
     /// The sum of the stream's WINDOW_UPDATE frames, and the part of it that is not yet sent.
     granted: i64,
@@ -204,9 +206,10 @@ impl Streams {
     /// Records that `bytes` of the latest DATA frame are padding, which the reader does not see.
     pub(super) fn receive_padding(&mut self, id: u32, bytes: usize, is_whole_frame: bool) {
         self.consume(id, bytes, is_whole_frame);
-        // h2 drops an empty frame without waking the reader.
-        if let Some(stream) = self.open.get_mut(&id).filter(|_| is_whole_frame) {
-            stream.is_starved = stream.unread_frames == 0;
+        if let Some(stream) = self.open.get_mut(&id) {
+            stream.padding += bytes as i64;
+            // h2 drops an empty frame without waking the reader.
+            stream.is_starved = is_whole_frame && stream.unread_frames == 0;
         }
     }
 
@@ -353,11 +356,11 @@ impl Streams {
             .elapsed()
     }
 
-    /// Records that the reader has memory for `bytes` more.
-    pub(super) fn expect(&mut self, id: u32, bytes: usize) {
+    /// Records that the reader has memory for the body up to the offset `end`.
+    pub(super) fn expect(&mut self, id: u32, end: u64) {
         if let Some(stream) = self.open.get_mut(&id) {
             stream.is_announcing = true;
-            stream.expected = stream.consumed + bytes as i64;
+            stream.expected = stream.padding + end as i64;
         }
     }
 

@@ -38,6 +38,8 @@ pub(crate) struct Assembler {
     message: Vec<u8>,
     /// The input after that.
     rest: Bytes,
+    /// The offset in the body at which `rest` ends. Further input may be buffered elsewhere.
+    offset: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,6 +64,7 @@ impl Assembler {
             admission: None,
             message: Vec::new(),
             rest: Bytes::new(),
+            offset: 0,
         }
     }
 
@@ -105,7 +108,10 @@ impl Assembler {
                 continue;
             }
             match ready!(next(cx)?).map(Frame::into_data) {
-                Some(Ok(data)) => self.rest = data,
+                Some(Ok(data)) => {
+                    self.offset += data.len() as u64;
+                    self.rest = data;
+                }
                 Some(Err(trailers)) if self.message.is_empty() => {
                     return Poll::Ready(Some(Ok(trailers)));
                 }
@@ -139,7 +145,7 @@ impl Assembler {
             self.rest = Bytes::new();
         }
         if moved < missing && self.stage != Stage::Prefix {
-            self.memory.expect(missing - moved);
+            self.memory.expect(self.offset + (missing - moved) as u64);
         }
         moved == missing
     }

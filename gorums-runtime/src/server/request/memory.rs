@@ -110,9 +110,9 @@ impl CallMemory {
         self.0.window.as_ref().is_none_or(StreamWindow::is_complete)
     }
 
-    /// Lets the client send `bytes` more at once.
-    pub(super) fn expect(&self, bytes: usize) {
-        self.0.window.iter().for_each(|it| it.expect(bytes));
+    /// Lets the client send the body up to the offset `end` at once.
+    pub(super) fn expect(&self, end: u64) {
+        self.0.window.iter().for_each(|it| it.expect(end));
     }
 
     /// Sets the charge, without waiting.
