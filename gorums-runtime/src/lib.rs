@@ -79,6 +79,7 @@
 //! | [`errors`] | error types |
 //! | [`server`] | routers, limits, a semaphore for overload, bound and running servers |
 //! | [`telemetry`] | the spans and events of calls |
+//! | [`facts`] | statements about a replica's state, which the fault simulator checks |
 //! | [`testing`] | in-memory replicas, and results for mocks to return |
 //!
 //! # Features
@@ -115,6 +116,8 @@ pub mod interceptors;
 pub mod server;
 pub mod testing;
 
+#[doc(inline)]
+pub use observe::facts;
 #[cfg(feature = "metrics")]
 #[doc(inline)]
 pub use observe::metrics;

@@ -1,5 +1,6 @@
-//! Metrics and tracing.
+//! Metrics, tracing, and facts for the simulator.
 
+pub mod facts;
 #[cfg(feature = "metrics")]
 pub mod metrics;
 #[cfg(not(feature = "metrics"))]
