@@ -13,7 +13,7 @@ use crate::linearizability::{CheckError, settle_and_check};
 use crate::models::Model;
 use crate::seeds::Failure;
 use crate::trace::{Formats, Level, Trace};
-use crate::workload::{Environment, Workload};
+use crate::workload::{Environment, KindCheck, Recovery, Workload, kind_of};
 
 pub(crate) const DEFAULT_PAUSE: Duration = Duration::from_millis(20);
 
@@ -38,6 +38,9 @@ pub trait Client {
     /// every key here reveals lost writes.
     ///
     /// If there are none, which is the default, three operations from [`next`](Self::next) must return instead.
+    ///
+    /// A simulation that [tolerates](crate::Simulation::tolerates) failures calls this once more before that, while
+    /// some replicas are still down.
     fn last(&mut self) -> Vec<Self::Operation> {
         Vec::new()
     }
@@ -47,6 +50,8 @@ pub(crate) type HistoryOf<C> = History<<C as Client>::Operation, <C as Client>::
 type CheckModel<C> = dyn Fn(&HistoryOf<C>, &[Duration]) -> Result<(), CheckError>;
 type Invariant<C> = dyn Fn(&HistoryOf<C>) -> Result<(), Failure>;
 type Show<C> = dyn Fn(&<C as Client>::Operation, Option<&<C as Client>::Outcome>) -> String;
+type ShowKey<C> = dyn Fn(&<C as Client>::Operation) -> String;
+type Kind<C> = dyn Fn(&<C as Client>::Operation) -> Option<String>;
 
 /// A group of concurrent clients, with the models and invariants that their history must satisfy.
 pub struct Clients<C: Client> {
@@ -56,7 +61,10 @@ pub struct Clients<C: Client> {
     pub(crate) checks_recovery: bool,
     pub(crate) models: Vec<Box<CheckModel<C>>>,
     pub(crate) invariants: Vec<Box<Invariant<C>>>,
-    pub(crate) show: Box<Show<C>>,
+    show: Box<Show<C>>,
+    /// Formats an operation's key as a suffix for `show`.
+    show_key: Box<ShowKey<C>>,
+    kind: Option<Box<Kind<C>>>,
 }
 
 impl<C: Client> Clients<C> {
@@ -74,6 +82,8 @@ impl<C: Client> Clients<C> {
                 Some(outcome) => format!("{operation:?} = {outcome:?}"),
                 None => format!("{operation:?}"),
             }),
+            show_key: Box::new(|_| String::new()),
+            kind: None,
         }
     }
 
@@ -94,7 +104,13 @@ impl<C: Client> Clients<C> {
     where
         M: Model<Operation = C::Operation, Outcome = C::Outcome> + Clone + 'static,
     {
-        let formatter = model.clone();
+        let (formatter, keys) = (model.clone(), model.clone());
+        self.show_key = Box::new(
+            move |operation| match format!("{:?}", keys.key(operation)) {
+                key if key == "()" => String::new(),
+                key => format!(" on key {key}"),
+            },
+        );
         self.show = Box::new(move |operation, outcome| formatter.show(operation, outcome));
         self.models.push(Box::new(move |history, times| {
             settle_and_check(history, &model, times)
@@ -111,6 +127,18 @@ impl<C: Client> Clients<C> {
     ) -> Self {
         self.invariants.push(Box::new(move |history| {
             invariant(history).map_err(Into::into)
+        }));
+        self
+    }
+
+    /// Names the kind of each operation, and requires every kind to [make progress](crate#progress) after the faults.
+    /// Return `None` for an operation that may fail forever, such as acquiring a lock whose holder is unknown.
+    ///
+    /// By default, an operation's kind consists of the first type and variant names in its `Debug` output.
+    #[must_use]
+    pub fn kinds(mut self, kind: impl Fn(&C::Operation) -> Option<&'static str> + 'static) -> Self {
+        self.kind = Some(Box::new(move |operation| {
+            kind(operation).map(str::to_owned)
         }));
         self
     }
@@ -146,13 +174,40 @@ impl<C: Client> Clients<C> {
         let environment = Environment {
             seed,
             managers,
-            faults: async { faults.await.map(|()| recovery).map_err(Into::into) }.boxed_local(),
+            faults: async {
+                faults.await.map_err(Into::into)?;
+                Ok(Recovery {
+                    limit: recovery,
+                    outage: None,
+                })
+            }
+            .boxed_local(),
             pacer: None,
             idle_clients: &[],
         };
         let trace = Trace::new(Level::Faults, Formats::default());
-        let workload = Workload::new(&self, &trace);
+        let workload = Workload::new(&self, &trace, KindCheck::Skip);
         workload.check(workload.run(environment).await)
+    }
+
+    pub(crate) fn names_kinds(&self) -> bool {
+        self.kind.is_some()
+    }
+
+    pub(crate) fn kind(&self, operation: &C::Operation) -> Option<String> {
+        match &self.kind {
+            Some(kind) => kind(operation),
+            None => Some(kind_of(operation)),
+        }
+    }
+
+    /// Formats an operation with its key.
+    pub(crate) fn describe(
+        &self,
+        operation: &C::Operation,
+        outcome: Option<&C::Outcome>,
+    ) -> String {
+        (self.show)(operation, outcome) + &(self.show_key)(operation)
     }
 
     pub(crate) fn has_checks(&self) -> bool {

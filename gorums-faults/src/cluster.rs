@@ -35,6 +35,7 @@ const CLIENT_ID_OFFSET: u32 = 1000;
 pub struct Cluster {
     systems: Systems,
     disks: Arc<Vec<SimulatedDisk>>,
+    _token: Arc<()>,
 }
 
 impl Cluster {
@@ -51,7 +52,7 @@ impl Cluster {
     ) -> Result<Self, SystemError> {
         // The runtime draws its jitter from this generator.
         fastrand::seed(seed);
-        lockstep::set_seed(seed);
+        let token = lockstep::start_cluster(seed);
         let disks = (0..u64::from(n)).map(|at| SimulatedDisk::new(seed ^ (at << 48)));
         let disks: Arc<Vec<_>> = Arc::new(disks.collect());
         let opened = Arc::clone(&disks);
@@ -64,6 +65,7 @@ impl Cluster {
         Ok(Self {
             systems: systems.await?,
             disks,
+            _token: token,
         })
     }
 

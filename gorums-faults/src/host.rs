@@ -7,6 +7,8 @@ use std::fmt::{self, Display, Formatter};
 pub(crate) enum Host {
     Replica(u32),
     Client(u32),
+    /// The author of a client's statements. All clients share one process, so the simulator cannot tell which made them.
+    Clients,
 }
 
 impl Host {
@@ -25,6 +27,7 @@ impl Display for Host {
         match self {
             Self::Replica(id) => write!(f, "replica {id}"),
             Self::Client(number) => write!(f, "client {number}"),
+            Self::Clients => f.write_str("a client"),
         }
     }
 }

@@ -1,17 +1,20 @@
 //! [`simulate`], which runs a test and the replicas of its [`Cluster`](crate::Cluster) in lockstep.
 
 use std::cell::RefCell;
+use std::fmt::Display;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use gorums_runtime::NodeId;
+use gorums_runtime::facts::{self, Statement};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-use crate::executor::{Clock, Executor, Executors, MainFuture, capture};
+use crate::executor::{Clock, Executor, Executors, MainFuture, capture, ensure_hook};
+use crate::facts::{Facts, subject};
 use crate::host::Host;
 use crate::seeds::Failure;
 use crate::watchdog::Watchdog;
@@ -33,6 +36,8 @@ struct Spawner {
     start: Instant,
     seed: u64,
     started: Vec<Process>,
+    /// A token for each cluster that has started since the last step.
+    clusters: Vec<Weak<()>>,
     waker: Waker,
 }
 
@@ -47,16 +52,23 @@ struct Process {
 ///
 /// # Errors
 ///
-/// If the test fails, a replica of a [`Cluster`](crate::Cluster) panics, or a tokio runtime cannot be created.
+/// If the test fails, a replica of a [`Cluster`](crate::Cluster) panics, a [fact](gorums_runtime::facts) has two values,
+/// or a tokio runtime cannot be created. Each cluster starts without facts. If two clusters exist at once, their facts
+/// are not checked.
 pub fn simulate<T>(simulation: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let mut output = None;
     run(Box::pin(async { output = Some(simulation.await) }))?;
     output.expect("the test ran to completion")
 }
 
-/// Sets the seed that is reported if the test hangs.
-pub(crate) fn set_seed(seed: u64) {
-    with_spawner(|spawner| spawner.seed = seed);
+/// Announces a cluster that exists as long as the returned token. Its seed is reported if the test hangs.
+pub(crate) fn start_cluster(seed: u64) -> Arc<()> {
+    let token = Arc::new(());
+    with_spawner(|spawner| {
+        spawner.seed = seed;
+        spawner.clusters.push(Arc::downgrade(&token));
+    });
+    token
 }
 
 /// Starts a process that lives as long as the returned handle. Returns `None` outside [`simulate`].
@@ -107,6 +119,7 @@ fn run(mut test: Pin<Box<dyn Future<Output = ()> + '_>>) -> Result<(), Failure> 
         start,
         seed: 0,
         started: Vec::new(),
+        clusters: Vec::new(),
         waker,
     }));
     let mut processes = Processes(Vec::new());
@@ -136,14 +149,25 @@ impl Processes {
         watchdog: &Watchdog,
     ) -> Result<(), Failure> {
         let mut now = main.local_now();
+        let mut referee = Referee::default();
         loop {
             for step in 0..MAX_STEPS_PER_TICK {
                 watchdog.feed();
-                main.step_with(now, &mut || test.poll());
+                let ((), statements) = facts::collect(|| main.step_with(now, &mut || test.poll()));
+                let clusters = with_spawner(|spawner| std::mem::take(&mut spawner.clusters));
+                match clusters.filter(|clusters| !clusters.is_empty()) {
+                    // The statements may be about the previous cluster or the new one.
+                    Some(clusters) => referee.restart(clusters),
+                    None => referee.check("the test", now, statements)?,
+                }
                 if test.output.is_some() {
                     return Ok(());
                 }
+                let running = self.0.len();
                 with_spawner(|spawner| self.0.append(&mut spawner.started));
+                if self.0.len() > running {
+                    ensure_hook();
+                }
                 for killed in self
                     .0
                     .extract_if(.., |process| Arc::strong_count(&process.handle) == 1)
@@ -154,7 +178,10 @@ impl Processes {
                 now = main.local_now();
                 for process in &self.0 {
                     if step == 0 || process.executor.is_woken() {
-                        capture(process.host, || process.executor.step(now))?;
+                        let step = || capture(process.host, || process.executor.step(now));
+                        let (result, statements) = facts::collect(step);
+                        referee.check(process.host, now, statements)?;
+                        result?;
                     }
                 }
                 if !main.is_woken() && !test.is_woken() {
@@ -163,5 +190,36 @@ impl Processes {
             }
             now += TICK;
         }
+    }
+}
+
+/// Checks the facts of the only cluster. A statement does not say to which of several clusters it belongs.
+#[derive(Default)]
+struct Referee {
+    clusters: Vec<Weak<()>>,
+    facts: Option<Facts>,
+}
+
+impl Referee {
+    fn restart(&mut self, started: Vec<Weak<()>>) {
+        self.clusters.extend(started);
+        self.clusters.retain(|cluster| cluster.strong_count() > 0);
+        self.facts = (self.clusters.len() == 1).then(Facts::default);
+    }
+
+    fn check(
+        &mut self,
+        author: impl Display,
+        now: Duration,
+        statements: Vec<Statement>,
+    ) -> Result<(), Failure> {
+        for statement in statements {
+            if let (Some(facts), Statement::Fact { name, key, value }) =
+                (&mut self.facts, statement)
+            {
+                facts.state(&author, now, subject(name, &key), value)?;
+            }
+        }
+        Ok(())
     }
 }

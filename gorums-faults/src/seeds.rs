@@ -1,6 +1,6 @@
 //! Runs a randomized test with many seeds, on all processors.
 //!
-//! Two environment variables override the seeds of [`all_hold`] and [`Simulation::seeds`](crate::Simulation::seeds):
+//! Two environment variables override the seeds of [`all_hold`], [`find`] and [`Simulation::seeds`](crate::Simulation::seeds):
 //! `SEEDS=10000` sets their number, and `SEED=7` selects a single one.
 
 use std::error::Error;
@@ -11,6 +11,7 @@ use std::{panic, thread};
 
 use crate::env;
 use crate::linearizability::CheckError;
+use crate::text::escape_lines;
 use crate::watchdog::Watchdog;
 
 /// The error of a failed run.
@@ -24,7 +25,7 @@ pub type Failure = Box<dyn Error + Send + Sync>;
 pub fn all_hold(seeds: Range<u64>, run: impl Fn(u64) -> Result<(), Failure> + Sync) {
     let seeds = selected(seeds);
     if let Some((seed, failure)) = first_failure(&seeds, &run) {
-        panic!("SEED={seed}: {failure}");
+        panic!("SEED={seed}: {}", escape_lines(&failure));
     }
     match seeds.count {
         0 => println!("no seeds were run, so nothing was checked"),
@@ -44,11 +45,21 @@ pub fn one_fails(seeds: Range<u64>, run: impl Fn(u64) -> Result<(), Failure> + S
             panic!("none of the seeds {seeds:?} shows the flaw; SEED={seed} is {failure}")
         }
         Some((seed, failure)) => {
-            println!("SEED={seed}: {failure}");
+            println!("SEED={seed}: {}", escape_lines(&failure));
             seed
         }
         None => panic!("none of the seeds {seeds:?} shows the flaw"),
     }
+}
+
+/// Returns the first seed with which `run` fails, and its failure. Unlike [`one_fails`], it does not panic if there is none.
+///
+/// A check that ends as [undecided](CheckError::Undecided) does not count as a failure.
+pub fn find(
+    seeds: Range<u64>,
+    run: impl Fn(u64) -> Result<(), Failure> + Sync,
+) -> Option<(u64, Failure)> {
+    first_failure(&selected(seeds), &run).filter(|(_, failure)| !is_undecided(failure))
 }
 
 /// Returns whether `SEED` selects a single seed, in which case a run should print its events.

@@ -4,6 +4,7 @@ use std::fmt::{self, Formatter};
 use std::time::Duration;
 
 use crate::history::Entry;
+use crate::text::escape;
 
 /// An operation to draw.
 #[derive(Debug)]
@@ -23,7 +24,10 @@ impl Bar {
             client: entry.client,
             invoked: entry.invoked,
             returned: returned.map(|returned| returned.at),
-            label: show(&entry.operation, returned.map(|returned| &returned.outcome)),
+            label: escape(&show(
+                &entry.operation,
+                returned.map(|returned| &returned.outcome),
+            )),
             note: None,
             is_offending: false,
         }
@@ -46,6 +50,8 @@ impl Bar {
 pub(crate) struct Timeline {
     text: String,
     highlighted: Vec<u64>,
+    /// The clock time at which the offending operation returned, if known.
+    pub(crate) end: Option<Duration>,
 }
 
 impl Timeline {
@@ -55,8 +61,10 @@ impl Timeline {
         let text = format!("{}\n\n{}", picture(&bars), list(&bars, times));
         bars.retain(|bar| bar.note.is_some());
         bars.sort_by_key(|bar| bar.is_offending);
+        let offending = bars.last().and_then(|bar| bar.returned);
         Self {
             text,
+            end: offending.and_then(|at| times.get(at as usize).copied()),
             highlighted: bars.iter().map(|bar| bar.invoked).collect(),
         }
     }

@@ -63,6 +63,6 @@ impl Watchdog {
 }
 
 /// Writes directly to stderr. The test harness shows `eprintln!` output only when the test ends.
-fn report(message: &str) {
+pub(crate) fn report(message: &str) {
     let _ = writeln!(io::stderr(), "{message}");
 }

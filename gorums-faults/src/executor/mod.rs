@@ -19,7 +19,7 @@ use tokio::time::{Instant, advance};
 pub(crate) use clock::Clock;
 use clock::Reading;
 pub use clock::wall_clock;
-pub(crate) use panics::{Panicked, capture};
+pub(crate) use panics::{Panicked, capture, ensure_hook};
 
 /// A round polls tasks until all are idle or have yielded, and then fires timers. Both rounds and polls are bounded, so
 /// a task that spins cannot stop the clock. Work that is left over continues in the next step.

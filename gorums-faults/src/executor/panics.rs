@@ -2,14 +2,28 @@
 
 use std::any::Any;
 use std::cell::Cell;
-use std::panic::{self, AssertUnwindSafe};
-use std::sync::Once;
+use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
+use std::sync::{Arc, PoisonError, RwLock, Weak};
+use std::{ptr, thread};
 
 use crate::seeds;
 
 thread_local! {
     static IS_CAPTURING: Cell<bool> = const { Cell::new(false) };
     static FIRST_PANIC: Cell<Option<String>> = const { Cell::new(None) };
+}
+
+type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
+
+/// The hook that was installed last. Inspecting the process's hook removes it for a moment, so [`capture`] holds a read
+/// lock.
+static INSTALLED: RwLock<Option<Installed>> = RwLock::new(None);
+
+/// The identity of a hook.
+struct Installed {
+    address: usize,
+    /// Dropped with the hook, whose address can then be reused.
+    token: Weak<()>,
 }
 
 /// A panic in a simulated process.
@@ -21,12 +35,11 @@ pub(crate) struct Panicked {
 }
 
 /// Runs code of `process`, and fails with the first panic in it, even if that panic is caught.
+///
+/// Call [`ensure_hook`] first.
 pub(crate) fn capture<T>(process: impl ToString, run: impl FnOnce() -> T) -> Result<T, Panicked> {
-    static HOOK: Once = Once::new();
-    if !std::thread::panicking() {
-        HOOK.call_once(install_hook);
-    }
     let was_capturing = IS_CAPTURING.replace(true);
+    let _installed = (!was_capturing).then(|| INSTALLED.read());
     let result = panic::catch_unwind(AssertUnwindSafe(run));
     IS_CAPTURING.set(was_capturing);
     let message = match (FIRST_PANIC.take(), result) {
@@ -40,20 +53,43 @@ pub(crate) fn capture<T>(process: impl ToString, run: impl FnOnce() -> T) -> Res
     })
 }
 
-fn install_hook() {
-    let previous = panic::take_hook();
-    // Shrinking repeats a panic many times. Print it only for a single seed, where a backtrace is useful.
-    let prints = seeds::is_single();
-    panic::set_hook(Box::new(move |info| {
+/// Installs the hook that [`capture`] needs, unless it is the current one. A test may replace it at any time.
+pub(crate) fn ensure_hook() {
+    if thread::panicking() || IS_CAPTURING.get() {
+        return;
+    }
+    let is_single = seeds::is_single();
+    let mut installed = INSTALLED.write().unwrap_or_else(PoisonError::into_inner);
+    let address = |hook: &Hook| ptr::from_ref(&**hook).addr();
+    let mut hook = panic::take_hook();
+    let is_current = |it: &Installed| it.token.strong_count() > 0 && it.address == address(&hook);
+    if !installed.as_ref().is_some_and(is_current) {
+        // Shrinking repeats a panic many times, so the default hook prints it only for a single seed, where a backtrace
+        // is useful. A hook that a test has installed since expects every panic.
+        let forwards = is_single || installed.is_some();
+        let token = Arc::new(());
+        let weak = Arc::downgrade(&token);
+        hook = wrap(hook, forwards, token);
+        *installed = Some(Installed {
+            address: address(&hook),
+            token: weak,
+        });
+    }
+    panic::set_hook(hook);
+}
+
+fn wrap(previous: Hook, forwards: bool, token: Arc<()>) -> Hook {
+    Box::new(move |info| {
+        let _owned = &token;
         if IS_CAPTURING.get() {
             let location = info.location().map(|at| format!(" ({at})"));
             let text = message(info.payload()).to_owned() + &location.unwrap_or_default();
             FIRST_PANIC.set(FIRST_PANIC.take().or(Some(text)));
         }
-        if prints || !IS_CAPTURING.get() {
+        if forwards || !IS_CAPTURING.get() {
             previous(info);
         }
-    }));
+    })
 }
 
 fn message(payload: &(dyn Any + Send)) -> &str {

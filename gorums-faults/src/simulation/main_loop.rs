@@ -1,29 +1,32 @@
 //! The main loop of a run.
 
+use std::cell::{Cell, RefCell};
+use std::mem;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
-use gorums_runtime::Manager;
 use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor};
 use gorums_runtime::tonic::Status;
+use gorums_runtime::{Manager, facts};
 use tokio::sync::Notify;
 
 use super::injector::Injector;
+use super::minority::Minority;
 use super::network::{MIN_LATENCY, whole_millis};
 use super::plan::Plan;
 use super::socket;
 use super::world::{MakeReplica, World};
-use crate::executor::{Clock, Executor, MainFuture, capture};
+use crate::executor::{Clock, Executor, MainFuture, capture, ensure_hook};
 use crate::host::Host;
 use crate::pacer::Pacer;
 use crate::seeds::Failure;
 use crate::sync::lock;
 use crate::trace::{Event, Trace};
 use crate::watchdog::Watchdog;
-use crate::workload::Environment;
+use crate::workload::{Environment, Outage, Recovery};
 
 /// tokio does not reveal when its next timer is due, so idle processes are stepped at regular ticks.
 const TICKS_PER_SCALE: u32 = 50;
@@ -36,18 +39,23 @@ pub(super) fn run<'a>(
     plan: &'a Plan,
     make_replica: &MakeReplica,
     trace: &'a Trace,
+    checks_recovery: bool,
     workload: &dyn Fn(Environment<'a>) -> LocalBoxFuture<'a, Result<(), Failure>>,
 ) -> Result<(), Failure> {
     let watchdog = Watchdog::exit_on_hang(plan.seed);
     // The runtime draws its jitter from this generator, and so may the code under test.
-    fastrand::seed(plan.seed);
+    fastrand::seed(plan.noise);
+    ensure_hook();
     let mut world = World::new(plan, make_replica, trace)?;
     let clock = Clock::new(plan.settings.max_offset / 2, 0.0);
     let executor = world.executors.start(clock, Duration::ZERO)?;
     let shared = Rc::new(Shared {
         pacer: Rc::new(Pacer::new(plan.pace, plan.time_scale(None))),
         calls: CallProbe::default(),
+        checks_recovery,
         healed: Notify::new(),
+        down: RefCell::default(),
+        wants_all: Cell::new(false),
     });
     let managers = (1..=plan.settings.clients).map(|number| {
         let manager = socket::attach(&world.network, Host::Client(number), Manager::builder());
@@ -55,15 +63,10 @@ pub(super) fn run<'a>(
             .fold(manager, |manager, (id, address)| manager.node(id, address));
         executor.block_on(manager.intercept(shared.calls.clone()).connect_lazy())
     });
-    let for_faults = Rc::clone(&shared);
     let clients = MainFuture::new(workload(Environment {
-        seed: !plan.seed,
+        seed: !plan.noise,
         managers: managers.collect::<Result<_, _>>()?,
-        faults: async move {
-            for_faults.healed.notified().await;
-            Ok(plan.recovery(for_faults.calls.max_timeout()))
-        }
-        .boxed_local(),
+        faults: Rc::clone(&shared).recovery(plan).map(Ok).boxed_local(),
         pacer: Some(Rc::clone(&shared.pacer)),
         idle_clients: &plan.idle_clients,
     }));
@@ -87,12 +90,36 @@ pub(super) fn run<'a>(
 struct Shared {
     pacer: Rc<Pacer>,
     calls: CallProbe,
+    checks_recovery: bool,
+    /// Notified at the end of the fault phase, and at the end of the outage that may follow.
     healed: Notify,
+    /// The replicas that stay down after the fault phase.
+    down: RefCell<Vec<Host>>,
+    /// Set once the clients have been served without those replicas.
+    wants_all: Cell<bool>,
+}
+
+impl Shared {
+    /// Waits for the end of the fault phase.
+    async fn recovery(self: Rc<Self>, plan: &Plan) -> Recovery {
+        self.healed.notified().await;
+        let (limit, replicas) = (plan.recovery(self.calls.max_timeout()), self.down.take());
+        let end = async move {
+            self.wants_all.set(true);
+            self.healed.notified().await;
+        };
+        let outage = (!replicas.is_empty()).then(|| Outage {
+            replicas,
+            end: end.boxed_local(),
+        });
+        Recovery { limit, outage }
+    }
 }
 
 enum Phase<'a> {
     Starting,
     Faults(Injector<'a>),
+    Outage(Minority),
     Recovery,
 }
 
@@ -122,6 +149,9 @@ impl MainLoop<'_> {
             if let Some(result) = self.clients.output.take() {
                 return result;
             }
+            if world.now >= self.plan.deadline {
+                return Ok(());
+            }
             let next = self.next_event(world).min(next_tick);
             world.advance_to(next.max(world.now + MIN_LATENCY));
         }
@@ -132,7 +162,7 @@ impl MainLoop<'_> {
             Phase::Starting => return MIN_LATENCY,
             Phase::Faults(_) => self.shared.pacer.time_scale.get(),
             // Late timers must not be the reason why the system does not recover.
-            Phase::Recovery => self.plan.time_scale(Some(Duration::ZERO)) / 2,
+            Phase::Outage(_) | Phase::Recovery => self.plan.time_scale(Some(Duration::ZERO)) / 2,
         };
         whole_millis(scale / TICKS_PER_SCALE)
     }
@@ -143,24 +173,48 @@ impl MainLoop<'_> {
         {
             let scale = self.plan.time_scale(self.shared.calls.max_timeout());
             self.shared.pacer.time_scale.set(scale);
+            // The clients may have installed a hook of their own.
+            ensure_hook();
             self.phase = Phase::Faults(Injector::new(self.plan, &self.shared.pacer, world.now));
         }
-        let Phase::Faults(injector) = &mut self.phase else {
-            return Ok(());
-        };
-        injector.run_agenda(world)?;
-        if world.now >= injector.end {
-            world
-                .trace
-                .detail(|| Event::Note("all faults have healed".to_owned()));
-            lock(&world.network).speed_up();
-            for machine in &world.machines {
-                machine.disk.speed_up();
+        if let Phase::Faults(injector) = &mut self.phase {
+            injector.run_agenda(world)?;
+            if world.now >= injector.end {
+                self.end_faults(world);
             }
-            self.shared.healed.notify_one();
-            self.phase = Phase::Recovery;
+        }
+        if self.shared.wants_all.take()
+            && let Phase::Outage(minority) = mem::replace(&mut self.phase, Phase::Recovery)
+        {
+            minority.bring_back(world)?;
+            self.start_recovery(world);
         }
         Ok(())
+    }
+
+    fn end_faults(&mut self, world: &mut World<'_>) {
+        lock(&world.network).speed_up();
+        for machine in &world.machines {
+            machine.disk.speed_up();
+        }
+        if !self.shared.checks_recovery || self.plan.settings.tolerated.unwrap_or(0) == 0 {
+            return self.start_recovery(world);
+        }
+        let minority = Minority::take_down(self.plan, world);
+        world
+            .trace
+            .detail(|| Event::Phase("all other faults have healed"));
+        self.shared.down.replace(minority.hosts());
+        self.shared.healed.notify_one();
+        self.phase = Phase::Outage(minority);
+    }
+
+    fn start_recovery(&mut self, world: &World<'_>) {
+        world
+            .trace
+            .detail(|| Event::Phase("all faults have healed"));
+        self.shared.healed.notify_one();
+        self.phase = Phase::Recovery;
     }
 
     /// Steps the processes that have work, or all processes at a tick.
@@ -174,10 +228,13 @@ impl MainLoop<'_> {
             }
         }
         if is_tick || self.clients_have_work() {
-            capture("a client", || {
+            let step = || {
                 self.executor
                     .step_with(world.now, &mut || self.clients.poll())
-            })?;
+            };
+            let (result, statements) = facts::collect(|| capture(Host::Clients, step));
+            world.check(Host::Clients, statements)?;
+            result?;
             lock(&world.network).flush(world.trace);
         }
         Ok(())

@@ -1,7 +1,9 @@
 //! Randomized simulation of a whole system.
 
+mod effects;
 mod injector;
 mod main_loop;
+mod minority;
 mod network;
 mod plan;
 mod report;
@@ -12,6 +14,7 @@ mod summary;
 mod world;
 
 use std::fmt::{self, Debug, Formatter};
+use std::mem;
 use std::ops::Range;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -25,8 +28,10 @@ use crate::fault::Fault;
 use crate::history::History;
 use crate::seeds::{self, Failure};
 use crate::sync::lock;
+use crate::text::escape_lines;
 use crate::trace::{Formats, Level, Trace};
-use crate::workload::Workload;
+use crate::watchdog;
+use crate::workload::{KindCheck, Workload};
 
 use plan::{Plan, Settings};
 use summary::Summary;
@@ -34,9 +39,9 @@ use world::MakeReplica;
 
 /// A system of replicas and clients that runs in simulated time under random [faults](Fault).
 ///
-/// A run has two phases. First the clients perform random operations while faults are injected. Then all faults heal,
-/// and the system must [serve every client](Client::last) again. The seed determines the faults, the operations and all
-/// delays, provided that the code under test is [deterministic](crate#determinism).
+/// First the clients perform random operations while faults are injected. Then the faults heal, and the system must
+/// [make progress](crate#progress) again. The seed determines the faults, the operations and all delays, provided that
+/// the code under test is [deterministic](crate#determinism).
 pub struct Simulation<C: Client> {
     replica: Box<MakeReplica>,
     clients: Clients<C>,
@@ -60,6 +65,17 @@ impl<C: Client> Simulation<C> {
         }
     }
 
+    /// States that the protocol makes [progress](crate#progress) while any `failures` replicas are down.
+    ///
+    /// After the fault phase, that many replicas stay down, and the others must serve every client and every
+    /// [kind](Clients::kinds) of operation. So clients must fail over to another replica. Then the same is required with
+    /// all replicas, also if `failures` is 0.
+    #[must_use]
+    pub fn tolerates(mut self, failures: u32) -> Self {
+        self.settings.tolerated = Some(failures);
+        self
+    }
+
     /// Scales the durations of faults, and the clients' pauses, to a timeout of the protocol, such as its lease or its
     /// election timeout. Seeds use between half and twice this scale, and a crash or partition lasts up to five scales.
     ///
@@ -71,7 +87,8 @@ impl<C: Client> Simulation<C> {
         self
     }
 
-    /// Sets the length of the fault phase in simulated time. The default is ten [time scales](Self::time_scale).
+    /// Sets the length of the fault phase in simulated time. The default is 10 or 25 [time scales](Self::time_scale),
+    /// depending on the seed.
     #[must_use]
     pub fn unrest(mut self, duration: Duration) -> Self {
         self.settings.unrest = Some(duration);
@@ -153,21 +170,34 @@ impl<C: Client> Simulation<C> {
         let run = |seed| {
             let simulation = simulation(seed);
             let plan = simulation.plan(seed)?;
-            let (result, trace) = simulation.run_plan(&plan, trace_level());
-            lock(&summary).add(&plan, &result?, &trace, simulation.clients.has_checks());
+            let run = simulation.run_plan(&plan, trace_level(), KindCheck::Warn);
+            let history = run.result?;
+            lock(&summary).add(
+                &plan,
+                &simulation.clients,
+                &history,
+                &run.trace,
+                run.warning,
+            );
             Ok(())
         };
         let Some((seed, failure)) = seeds::first_failure(&seeds::selected(seeds), &run) else {
-            return println!("{}", lock(&summary));
+            let summary = lock(&summary);
+            if let Some(warning) = summary.warning() {
+                // The test harness hides the output of a test that passes.
+                watchdog::report(&format!("warning: {}: {warning}", report::test_name()));
+            }
+            return println!("{summary}");
         };
         let rerun = |plan: &Plan, level| {
-            let (result, trace) = simulation(seed).run_plan(plan, level);
-            (result.err(), trace)
+            let run = simulation(seed).run_plan(plan, level, KindCheck::Skip);
+            (run.result.err(), run.trace)
         };
-        match simulation(seed).plan(seed) {
-            Ok(plan) => panic!("SEED={seed}: {}", report::report(plan, &failure, &rerun)),
-            Err(error) => panic!("SEED={seed}: {error}"),
-        }
+        let report = match simulation(seed).plan(seed) {
+            Ok(plan) => report::report(plan, &failure, &rerun),
+            Err(error) => error.to_string(),
+        };
+        panic!("SEED={seed}: {}", escape_lines(&report));
     }
 
     /// Runs one seed without shrinking, and returns the history of the clients' operations. If the environment variable
@@ -178,14 +208,16 @@ impl<C: Client> Simulation<C> {
     ///
     /// # Errors
     ///
-    /// If a model or an invariant is violated, a replica or a client panics, the system does not recover in time, or a
-    /// replica does not start.
+    /// If a model or an invariant is violated, a [fact](gorums_runtime::facts) has two values, a replica or a client
+    /// panics, the system does not recover in time, or a replica does not start.
     pub fn run(self, seed: u64) -> Result<History<C::Operation, C::Outcome>, Failure> {
-        let (result, trace) = self.run_plan(&self.plan(seed)?, trace_level());
+        let Run { result, trace, .. } =
+            self.run_plan(&self.plan(seed)?, trace_level(), KindCheck::Skip);
         if let Err(failure) = &result
             && seeds::is_single()
         {
-            println!("{}", report::write_diagram(seed, failure, &trace));
+            let diagram = report::explain(seed, failure, &trace).diagram;
+            println!("{}", report::write_files(seed, &diagram, &trace));
         }
         result
     }
@@ -194,17 +226,53 @@ impl<C: Client> Simulation<C> {
         if self.settings.replicas == 0 {
             return Err("a simulation needs at least one replica".into());
         }
+        let Settings {
+            replicas,
+            tolerated,
+            ..
+        } = self.settings;
+        if let Some(failures) = tolerated.filter(|failures| *failures >= replicas) {
+            let reason = format!(
+                "{replicas} replicas cannot tolerate {failures} failures; pass a smaller number to `tolerates`"
+            );
+            return Err(reason.into());
+        }
         Ok(Plan::draw(&self.settings, seed))
     }
 
-    fn run_plan(&self, plan: &Plan, level: Level) -> (Result<HistoryOf<C>, Failure>, Trace) {
+    /// Runs a plan. `kind_check` applies unless the test states what its protocol tolerates.
+    fn run_plan(&self, plan: &Plan, level: Level, mut kind_check: KindCheck) -> Run<C> {
+        if self.settings.tolerated.is_some() {
+            kind_check = KindCheck::Require;
+        }
         let trace = Trace::new(level, self.formats.clone());
-        let workload = Workload::new(&self.clients, &trace);
-        let result = main_loop::run(plan, &*self.replica, &trace, &|environment| {
-            workload.run(environment).boxed_local()
-        });
-        (workload.check(result), trace)
+        let workload = Workload::new(&self.clients, &trace, kind_check);
+        let checks_recovery = self.clients.checks_recovery;
+        let mut result = main_loop::run(
+            plan,
+            &*self.replica,
+            &trace,
+            checks_recovery,
+            &|environment| workload.run(environment).boxed_local(),
+        );
+        let mut warning = None;
+        if workload.has_passed() {
+            warning = mem::replace(&mut result, Ok(())).err();
+        }
+        let result = workload.check(result);
+        Run {
+            result,
+            trace,
+            warning,
+        }
     }
+}
+
+struct Run<C: Client> {
+    result: Result<HistoryOf<C>, Failure>,
+    trace: Trace,
+    /// The failure of a check that the test has not asked for.
+    warning: Option<Failure>,
 }
 
 fn trace_level() -> Level {

@@ -11,9 +11,9 @@ use std::{io, mem};
 use fastrand::Rng;
 use tokio::sync::mpsc;
 
-use super::schedule::Trigger;
+use super::schedule::{Action, Trigger};
 use crate::host::Host;
-use crate::trace::{Event, Tap, Trace};
+use crate::trace::{Event, Scanned, Tap, Trace};
 
 /// Time always passes between a send and its arrival, so an endless exchange of messages cannot stop the clock.
 pub(super) const MIN_LATENCY: Duration = Duration::from_millis(1);
@@ -201,32 +201,38 @@ impl Network {
         }
     }
 
-    /// Sends the data of the step that just ended. Returns a trigger for each connection on which it sent messages.
-    pub(super) fn flush(&mut self, trace: &Trace) -> Vec<Trigger> {
-        let mut triggers = Vec::new();
+    /// Sends the data of the step that just ended. Returns an action for each connection on which it sent messages.
+    pub(super) fn flush(&mut self, trace: &Trace) -> Vec<Action> {
+        let mut actions = Vec::new();
         self.written.sort_unstable();
         self.written.dedup();
         while let Some(id) = self.written.pop() {
             let end = &mut self.ends[id.0];
             let bytes = mem::take(&mut end.unsent);
-            let (has_data, messages) = end.tap.scan(&bytes, end.route, trace);
+            let Scanned {
+                has_data,
+                method,
+                sends,
+            } = end.tap.scan(&bytes, end.route, trace);
             if has_data {
-                triggers.push(if id.is_dialer() {
+                let trigger = if id.is_dialer() {
                     Trigger::Request
                 } else {
                     Trigger::Reply
-                });
+                };
+                let subject = method.unwrap_or_default();
+                actions.push(Action { trigger, subject });
             }
             if has_data && self.draw_drop(id) {
                 self.reset_end(id);
                 continue;
             }
-            self.send(id, Payload::Data(bytes, messages), has_data);
+            self.send(id, Payload::Data(bytes, sends), has_data);
             if self.ends[id.0].is_shut_down {
                 self.send(id, Payload::Fin, false);
             }
         }
-        triggers
+        actions
     }
 
     fn draw_drop(&mut self, id: EndId) -> bool {
@@ -301,7 +307,10 @@ impl Network {
                     Payload::Data(bytes, messages) => {
                         peer.received.extend(&bytes);
                         for send in messages {
-                            trace.detail(|| Event::Arrive { send });
+                            trace.detail(|| Event::Arrive {
+                                host: peer.route.0,
+                                send,
+                            });
                         }
                     }
                     Payload::Fin => peer.received_fin = true,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use super::schedule::{Episode, Profile, pick};
+use super::schedule::{Episode, Profile, draw_chain, pick};
 use crate::disk;
 use crate::executor::Clock;
 use crate::fault::Fault;
@@ -12,6 +12,9 @@ use crate::pacer::Pace;
 
 /// The default length of the fault phase, in time scales.
 const UNREST_SCALES: f64 = 10.0;
+
+/// The same for a chain of faults, which mostly waits for timeouts.
+const CHAIN_UNREST_SCALES: f64 = 25.0;
 
 /// The bounds of a time scale that follows the clients' timeouts.
 const MIN_SCALE: Duration = Duration::from_millis(200);
@@ -29,6 +32,8 @@ pub(super) struct Settings {
     pub(super) time_scale: Option<Duration>,
     pub(super) unrest: Option<Duration>,
     pub(super) recovery: Option<Duration>,
+    /// The number of replicas that stay down after the faults, if the test states it.
+    pub(super) tolerated: Option<u32>,
     pub(super) max_drift: f64,
     pub(super) max_offset: Duration,
 }
@@ -51,6 +56,7 @@ impl Settings {
             time_scale: None,
             unrest: None,
             recovery: None,
+            tolerated: None,
             max_drift: 0.0,
             max_offset: Duration::ZERO,
         }
@@ -61,6 +67,8 @@ impl Settings {
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
     pub(super) seed: u64,
+    /// Determines the operations and the delays. It equals `seed` unless shrinking has changed it.
+    pub(super) noise: u64,
     pub(super) settings: Settings,
     pub(super) max_latency: Duration,
     pub(super) max_commit_time: Duration,
@@ -68,10 +76,14 @@ pub(super) struct Plan {
     pub(super) pace: Pace,
     /// The time scale as a multiple of the protocol's timeout.
     pub(super) scale_factor: f64,
-    /// Ordered by start.
+    /// The default length of the fault phase, in time scales.
+    unrest_scales: f64,
+    /// Ordered by start, or in the order of their chain.
     pub(super) episodes: Vec<Episode>,
     /// The clients that shrinking has removed.
     pub(super) idle_clients: Vec<u32>,
+    /// The time at which shrinking gives up on a run.
+    pub(super) deadline: Duration,
 }
 
 impl Plan {
@@ -88,6 +100,7 @@ impl Plan {
         let max_latency = Duration::from_millis(pick(rng, &[1, 1, 3, 3, 8, 20]));
         let mut plan = Self {
             seed,
+            noise: seed,
             settings: settings.clone(),
             max_latency,
             max_commit_time: disk::draw_max_commit_time(rng),
@@ -99,16 +112,39 @@ impl Plan {
                 jitter: 2 * max_latency,
                 in_bursts: rng.bool(),
                 reacts_to_faults: rng.u8(..4) > 0,
+                has_sleepers: false,
             },
             scale_factor: pick(rng, scale_factors),
+            unrest_scales: UNREST_SCALES,
             episodes: Vec::new(),
             idle_clients: Vec::new(),
+            deadline: Duration::MAX,
         };
         // The timeout is not known yet, so plan for the smallest time scale. Episodes after the end never start.
         let min_scale = plan.time_scale(Some(Duration::ZERO));
         let horizon = plan.unrest(min_scale).div_duration_f64(min_scale);
         plan.episodes = profile.draw(&settings.faults, settings.replicas, horizon, rng);
+        // A short fault phase could end before the chain's first fault.
+        if rng.u8(..3) == 0 && horizon >= UNREST_SCALES / 2.0 {
+            plan.use_chain(draw_chain(&settings.faults, rng));
+        }
+        let has_outages = profile == Profile::Outages && plan.pace.reacts_to_faults;
+        plan.pace.has_sleepers = has_outages && rng.bool();
         plan
+    }
+
+    fn use_chain(&mut self, chain: Vec<Episode>) {
+        if chain.is_empty() {
+            return;
+        }
+        self.episodes = chain;
+        self.unrest_scales = CHAIN_UNREST_SCALES;
+        // Each fault must outlast the protocol's timeout, and the clients need not fill the time.
+        self.scale_factor = self.scale_factor.clamp(0.25, 1.0);
+        if self.settings.time_scale.is_some() {
+            self.scale_factor = 1.0;
+        }
+        self.pace.max_pause = 0.6;
     }
 
     /// Returns the time scale, given the timeout of the clients' calls.
@@ -126,7 +162,9 @@ impl Plan {
     }
 
     pub(super) fn unrest(&self, scale: Duration) -> Duration {
-        self.settings.unrest.unwrap_or(scale.mul_f64(UNREST_SCALES))
+        self.settings
+            .unrest
+            .unwrap_or(scale.mul_f64(self.unrest_scales))
     }
 
     pub(super) fn recovery(&self, timeout: Option<Duration>) -> Duration {
@@ -135,6 +173,12 @@ impl Plan {
         self.settings
             .recovery
             .unwrap_or(Duration::from_secs(10).max(longest * 20))
+    }
+
+    pub(super) fn with_accurate_clocks(mut self) -> Self {
+        (self.settings.max_drift, self.settings.max_offset) = (0.0, Duration::ZERO);
+        self.clocks.fill(Clock::default());
+        self
     }
 
     /// Describes the clocks that differ from the clients' clock.

@@ -1,19 +1,19 @@
 //! The report of a failed seed: a shrunk run, its faults and its diagram.
 
 use std::path::PathBuf;
+use std::time::Duration;
 use std::{fs, io, thread};
 
 use super::plan::Plan;
-use super::shrink::minimize;
+use super::shrink::shrink;
 use crate::env;
 use crate::executor::Panicked;
+use crate::facts::Disagreement;
 use crate::linearizability::CheckError;
 use crate::seeds::{self, Failure};
 use crate::timeline::Timeline;
-use crate::trace::{Level, Trace};
+use crate::trace::{Explanation, Focus, Level, Trace};
 use crate::workload::{InvariantFailed, NotRecovered};
-
-const MAX_SHRINK_RUNS: usize = 300;
 
 const NOT_REPRODUCIBLE: &str = "The same seed gave a different result when it was repeated, so the code under test is not \
     deterministic. Look for iteration over a HashMap, `select!` without `biased;`, a `watch` channel with several waiting \
@@ -26,6 +26,7 @@ pub(super) type Rerun<'a> = dyn Fn(&Plan, Level) -> (Option<Failure>, Trace) + '
 #[derive(Clone, Copy, PartialEq)]
 enum Kind {
     Safety,
+    Disagreement,
     Liveness,
     Panic,
     Other,
@@ -35,6 +36,8 @@ impl Kind {
     fn of(failure: &Failure) -> Self {
         if timeline(failure).is_some() {
             Self::Safety
+        } else if failure.is::<Disagreement>() {
+            Self::Disagreement
         } else if failure.is::<NotRecovered>() {
             Self::Liveness
         } else if failure.is::<Panicked>() {
@@ -67,21 +70,21 @@ pub(super) fn report(mut plan: Plan, failure: &Failure, rerun: &Rerun<'_>) -> St
         return format!("{failure}\n\n{NOT_REPRODUCIBLE}");
     };
     let injected = original.1.faults().len();
-    let mut runs = 0;
-    shrink(&mut plan, kind, &mut |plan| {
-        runs += 1;
-        runs <= MAX_SHRINK_RUNS && reproduce(plan, Level::Faults).is_some()
+    // A system may need all of its clients to make progress.
+    let removes_clients = kind != Kind::Liveness;
+    shrink(&mut plan, removes_clients, &mut |plan| {
+        let (failure, trace) = reproduce(plan, Level::Faults)?;
+        Some(time_of(&failure, &trace))
     });
-    let mut level = Level::Record;
-    if seeds::is_single() {
-        println!("\nThe same seed after shrinking:");
-        level = Level::Print;
-    }
-    let shrunk = reproduce(&plan, level);
+    let shrunk = reproduce(&plan, Level::Record);
     let (failure, trace) = shrunk.as_ref().unwrap_or(&original);
-    let faults = trace.faults();
+    let explanation = explain(plan.seed, failure, trace);
+    if seeds::is_single() {
+        println!("\nThe same seed after shrinking, with the events that matter least folded:");
+        println!("{}", explanation.excerpt.join("\n"));
+    }
     let mut lines = vec![format!("{failure}\n")];
-    lines.push(match faults.len() {
+    lines.push(match explanation.faults {
         _ if shrunk.is_none() => format!("{NOT_REPRODUCIBLE}\nAll faults:"),
         0 => format!("It needs none of the seed's {injected} faults."),
         needed => format!(
@@ -89,9 +92,12 @@ pub(super) fn report(mut plan: Plan, failure: &Failure, rerun: &Rerun<'_>) -> St
             injected.max(needed)
         ),
     });
-    lines.extend(faults.into_iter().map(|injected| injected.line));
+    lines.extend(explanation.story);
     lines.extend(plan.clock_faults());
-    lines.push(format!("\n{}", write_diagram(plan.seed, failure, trace)));
+    lines.push(format!(
+        "\n{}",
+        write_files(plan.seed, &explanation.diagram, trace)
+    ));
     if !seeds::is_single() {
         lines.push(format!(
             "Set SEED={} to print every message, commit and fault.",
@@ -101,55 +107,37 @@ pub(super) fn report(mut plan: Plan, failure: &Failure, rerun: &Rerun<'_>) -> St
     lines.join("\n")
 }
 
-/// Removes faults and clients from `plan` as long as it still fails.
-fn shrink(plan: &mut Plan, kind: Kind, fails: &mut dyn FnMut(&Plan) -> bool) {
-    loop {
-        plan.episodes = minimize(plan.episodes.clone(), |episodes| {
-            fails(&Plan {
-                episodes: episodes.to_vec(),
-                ..plan.clone()
-            })
-        });
-        // A system may need all of its clients to make progress.
-        if kind == Kind::Liveness {
-            return;
-        }
-        let already_idle = plan.idle_clients.clone();
-        for client in (1..=plan.settings.clients)
-            .rev()
-            .filter(|client| !already_idle.contains(client))
-        {
-            plan.idle_clients.push(client);
-            if !fails(plan) {
-                plan.idle_clients.pop();
-            }
-        }
-        if plan.idle_clients == already_idle {
-            return;
-        }
-    }
+/// Returns the time at which a failure showed. A history is checked only after its run has ended.
+fn time_of(failure: &Failure, trace: &Trace) -> Duration {
+    timeline(failure)
+        .and_then(|timeline| timeline.end)
+        .unwrap_or(trace.now())
 }
 
-/// Writes the diagram of a failed run, and returns a line that says where it is.
-pub(super) fn write_diagram(seed: u64, failure: &Failure, trace: &Trace) -> String {
+pub(super) fn explain(seed: u64, failure: &Failure, trace: &Trace) -> Explanation {
     let text = failure.to_string();
-    let title = format!(
-        "SEED={seed}: {}",
-        text.lines()
-            .next()
-            .unwrap_or_default()
-            .trim_end_matches([':', ' '])
-    );
-    let highlighted = timeline(failure).map_or(&[][..], Timeline::highlighted);
+    let headline = text.lines().next().unwrap_or_default();
+    let title = format!("SEED={seed}: {}", headline.trim_end_matches([':', ' ']));
+    let focus = match (timeline(failure), failure.downcast_ref::<Disagreement>()) {
+        (Some(timeline), _) => Focus::Operations(timeline.highlighted()),
+        (_, Some(disagreement)) => Focus::Fact(&disagreement.subject),
+        _ if failure.is::<NotRecovered>() => Focus::Stall,
+        _ => Focus::End,
+    };
+    trace.explain(&title, &focus)
+}
+
+/// Writes the diagram and the whole trace of a failed run, and returns lines that say where they are.
+pub(super) fn write_files(seed: u64, diagram: &str, trace: &Trace) -> String {
     let dir = env::diagram_dir();
-    let write = || -> io::Result<PathBuf> {
-        let path = dir.join(format!("{}-{seed}.svg", test_name()));
+    let write = |extension, content: &str| -> io::Result<PathBuf> {
+        let path = dir.join(format!("{}-{seed}.{extension}", test_name()));
         fs::create_dir_all(&dir)?;
-        fs::write(&path, trace.diagram(&title, highlighted))?;
+        fs::write(&path, content)?;
         Ok(path)
     };
-    match write() {
-        Ok(path) => format!("Diagram: {}", path.display()),
+    match write("svg", diagram).and_then(|svg| Ok((svg, write("txt", &trace.text())?))) {
+        Ok((svg, txt)) => format!("Diagram: {}\nTrace: {}", svg.display(), txt.display()),
         Err(error) => format!(
             "Cannot write the diagram to {}: {error}. Set DIAGRAM_DIR to a writable directory.",
             dir.display()
@@ -158,7 +146,7 @@ pub(super) fn write_diagram(seed: u64, failure: &Failure, trace: &Trace) -> Stri
 }
 
 /// Returns a file name for the current test. The test harness names each thread after its test.
-fn test_name() -> String {
+pub(super) fn test_name() -> String {
     let name = thread::current()
         .name()
         .unwrap_or("seed")

@@ -11,7 +11,13 @@ use crate::fault::Fault;
 /// The duration of a fault that lasts for the whole fault phase.
 const THROUGHOUT: f64 = f64::INFINITY;
 
-/// An action of a replica that a fault can wait for.
+/// The number of faults in a chain.
+const CHAIN_LENGTH: usize = 24;
+
+/// The duration of a chained fault that the next one should end.
+const UNTIL_NEXT: f64 = 5.0;
+
+/// The kind of an [`Action`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Trigger {
     Request,
@@ -20,6 +26,33 @@ pub(super) enum Trigger {
     CommitEnd,
     /// The replica sends a message while a commit is pending, so the message may reveal state that is not durable.
     SendDuringCommit,
+    /// The replica is the first to state a fact.
+    Fact,
+    Note,
+}
+
+/// An action of a replica that a fault can wait for.
+pub(super) struct Action {
+    pub(super) trigger: Trigger,
+    /// The method of a message, the name of a fact or the text of a note. Otherwise empty.
+    pub(super) subject: String,
+}
+
+impl From<Trigger> for Action {
+    fn from(trigger: Trigger) -> Self {
+        let subject = String::new();
+        Self { trigger, subject }
+    }
+}
+
+/// The moment at which a fault is injected, once its start has come.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Aim {
+    AtOnce,
+    After(Trigger),
+    /// After one of the actions that the episode [samples](Episode::samples). Its start counts from the injection of the
+    /// previous chained fault, which it ends.
+    Chained,
 }
 
 /// The replica that a fault hits.
@@ -38,10 +71,70 @@ pub(super) struct Episode {
     pub(super) fault: Fault,
     pub(super) start: f64,
     pub(super) duration: f64,
-    pub(super) trigger: Option<Trigger>,
+    pub(super) aim: Aim,
     pub(super) target: Target,
     /// Determines the details, such as the shape of a partition.
     pub(super) seed: u64,
+}
+
+impl Episode {
+    /// Returns whether a chained fault waits for this action.
+    ///
+    /// Each episode waits for a random subset of the kinds of actions, such as "replies to RequestVote". A kind that occurs
+    /// once per election is then hit about as often as one that occurs in every step.
+    pub(super) fn samples(&self, action: &Action) -> bool {
+        let percent = match action.trigger {
+            Trigger::Note => 50,
+            Trigger::Fact => 25,
+            Trigger::Request | Trigger::Reply if action.subject.is_empty() => 0,
+            _ => pick(&mut Rng::with_seed(!self.seed), &[2, 2, 20]),
+        };
+        // Notes that differ only in their numbers are of one kind.
+        let kind = action.subject.bytes().filter(|byte| !byte.is_ascii_digit());
+        let mix = |seed, byte| Rng::with_seed(seed ^ u64::from(byte)).u64(..);
+        kind.chain([action.trigger as u8]).fold(self.seed, mix) % 100 < percent
+    }
+}
+
+/// Draws a chain of faults, each of which takes one replica out until the next one hits.
+///
+/// A majority stays healthy, so it elects a leader or starts a recovery, and the next fault interrupts that at a random
+/// step. Independent faults rarely do so several times in a row, as figure 8 of the Raft paper requires.
+///
+/// Returns no episodes if none of the `allowed` faults takes a replica out.
+pub(super) fn draw_chain(allowed: &[Fault], rng: &mut Rng) -> Vec<Episode> {
+    use Fault::{Crash, Partition, Pause};
+    let mixes: [&[_]; 4] = [
+        &[(Partition, UNTIL_NEXT)],
+        &[
+            (Partition, UNTIL_NEXT),
+            (Partition, UNTIL_NEXT),
+            (Crash, 0.0),
+        ],
+        &[(Partition, UNTIL_NEXT), (Crash, UNTIL_NEXT)],
+        &[
+            (Partition, UNTIL_NEXT),
+            (Partition, 0.3),
+            (Pause, UNTIL_NEXT),
+            (Crash, UNTIL_NEXT),
+            (Crash, 0.0),
+        ],
+    ];
+    let mut kinds = pick(rng, &mixes).to_vec();
+    kinds.retain(|(fault, _)| allowed.contains(fault));
+    let links = (0..CHAIN_LENGTH).filter_map(|_| {
+        let (fault, duration) = *rng.choice(&kinds)?;
+        Some(Episode {
+            fault,
+            // Now and then, the clients get time to see the damage.
+            start: pick(rng, &[0.0, 0.0, 0.0, 0.0, 0.3, 1.5]),
+            duration,
+            aim: Aim::Chained,
+            target: Target::Any,
+            seed: rng.u64(..),
+        })
+    });
+    links.collect()
 }
 
 /// A bias towards faults that work well together. Independent choices would rarely combine them.
@@ -138,7 +231,7 @@ impl Schedule {
                 fault,
                 start: 0.0,
                 duration: self.horizon,
-                trigger: None,
+                aim: Aim::AtOnce,
                 target: Target::Any,
                 seed: rng.u64(..),
             });
@@ -181,7 +274,7 @@ impl Schedule {
                 fault,
                 start,
                 duration: typical_duration * (0.4 + 1.2 * rng.f64()),
-                trigger: pick(rng, &triggers),
+                aim: pick(rng, &triggers).map_or(Aim::AtOnce, Aim::After),
                 target: if rng.u8(..4) == 0 {
                     other_target
                 } else {

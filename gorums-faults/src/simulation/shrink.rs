@@ -1,7 +1,127 @@
-//! Delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002).
+//! Reduces a failing plan to the faults and clients that the failure needs.
+
+use std::time::Duration;
+
+use fastrand::Rng;
+
+use super::plan::Plan;
+use super::schedule::Aim;
+
+const MAX_RUNS: usize = 400;
+
+/// Shrinking ends after this many variations in a row have not failed.
+const MAX_VARIATIONS: usize = 80;
+
+/// The number of attempts to repeat a failure with accurate clocks.
+const MAX_CLOCK_VARIATIONS: usize = 20;
+
+/// A plan with no more faults than this is not worth the time for variations.
+const FEW_FAULTS: usize = 4;
+
+/// The time that a variation leaves the system to start, in time scales.
+const START_SCALES: f64 = 2.5;
+
+/// Runs a plan, and returns the time of its failure.
+type Run<'a> = dyn FnMut(&Plan) -> Option<Duration> + 'a;
+
+/// Makes `plan` smaller as long as it still fails.
+pub(super) fn shrink(plan: &mut Plan, removes_clients: bool, run: &mut Run<'_>) {
+    let rng = &mut Rng::with_seed(plan.seed);
+    let mut shrinker = Shrinker { plan, run, runs: 0 };
+    shrinker.adopt(shrinker.plan.clone());
+    loop {
+        shrinker.remove_faults();
+        if removes_clients && shrinker.remove_clients() {
+            continue;
+        }
+        if shrinker.plan.episodes.len() <= FEW_FAULTS
+            || !(0..MAX_VARIATIONS).any(|_| shrinker.adopt(vary(shrinker.plan, rng)))
+        {
+            break;
+        }
+    }
+    if !shrinker.plan.clock_faults().is_empty() {
+        let mut candidate = shrinker.plan.clone().with_accurate_clocks();
+        for _ in 0..MAX_CLOCK_VARIATIONS {
+            if shrinker.adopt(candidate.clone()) {
+                return shrinker.remove_faults();
+            }
+            candidate.noise = rng.u64(..);
+        }
+    }
+}
+
+struct Shrinker<'a, 'b> {
+    plan: &'a mut Plan,
+    run: &'a mut Run<'b>,
+    runs: usize,
+}
+
+impl Shrinker<'_, '_> {
+    /// Replaces the plan by `candidate` if that fails.
+    fn adopt(&mut self, mut candidate: Plan) -> bool {
+        self.runs += 1;
+        let Some(time) = (self.runs <= MAX_RUNS)
+            .then(|| (self.run)(&candidate))
+            .flatten()
+        else {
+            return false;
+        };
+        // Most candidates pass, and would run to the end.
+        candidate.deadline = candidate
+            .deadline
+            .min(time + time / 4 + Duration::from_secs(1));
+        *self.plan = candidate;
+        true
+    }
+
+    fn remove_faults(&mut self) {
+        minimize(self.plan.episodes.clone(), |episodes| {
+            let mut candidate = self.plan.clone();
+            candidate.episodes = episodes.to_vec();
+            self.adopt(candidate)
+        });
+    }
+
+    /// Returns whether it removed a client.
+    fn remove_clients(&mut self) -> bool {
+        let before = self.plan.idle_clients.clone();
+        for client in (1..=self.plan.settings.clients)
+            .rev()
+            .filter(|it| !before.contains(it))
+        {
+            let mut candidate = self.plan.clone();
+            candidate.idle_clients.push(client);
+            self.adopt(candidate);
+        }
+        self.plan.idle_clients != before
+    }
+}
+
+/// Returns a plan with fewer faults, and with other operations and delays.
+///
+/// Removing a fault changes the timing of everything after it, so many faults seem to be needed although they only
+/// lead to a lucky moment. Another seed may reach such a moment without them.
+fn vary(plan: &Plan, rng: &mut Rng) -> Plan {
+    let mut varied = plan.clone();
+    varied.noise = rng.u64(..);
+    let (episodes, len) = (&mut varied.episodes, plan.episodes.len());
+    // The last faults are the most likely to matter.
+    let first = if rng.bool() { 0 } else { rng.usize(..len - 1) };
+    episodes.drain(first..rng.usize(first + 1..len));
+    if episodes[0].aim != Aim::Chained {
+        let shift = (episodes[0].start - START_SCALES).max(0.0);
+        episodes
+            .iter_mut()
+            .for_each(|episode| episode.start -= shift);
+    }
+    varied
+}
 
 /// Removes items as long as the rest still fails. No single item can be removed from the result.
-pub(super) fn minimize<T: Clone>(mut items: Vec<T>, mut fails: impl FnMut(&[T]) -> bool) -> Vec<T> {
+///
+/// This is delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002).
+fn minimize<T: Clone>(mut items: Vec<T>, mut fails: impl FnMut(&[T]) -> bool) -> Vec<T> {
     let mut size = items.len();
     while size > 0 {
         let before = items.len();

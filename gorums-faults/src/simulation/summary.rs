@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 
 use super::plan::Plan;
-use crate::history::History;
+use crate::clients::{Client, Clients, HistoryOf};
+use crate::seeds::Failure;
+use crate::text::escape_lines;
 use crate::trace::Trace;
 
 #[derive(Default)]
@@ -14,15 +16,23 @@ pub(super) struct Summary {
     invoked: usize,
     has_checks: bool,
     faults: BTreeMap<String, usize>,
+    /// Whether an operation of each kind has returned in any run.
+    kinds: BTreeMap<String, bool>,
+    /// The number of runs with a warning, and the one with the smallest seed.
+    warnings: usize,
+    first_warning: Option<(u64, Failure)>,
+    /// The number of runs that did not check the progress with replicas down.
+    without_outage: usize,
 }
 
 impl Summary {
-    pub(super) fn add<O, R>(
+    pub(super) fn add<C: Client>(
         &mut self,
         plan: &Plan,
-        history: &History<O, R>,
+        clients: &Clients<C>,
+        history: &HistoryOf<C>,
         trace: &Trace,
-        has_checks: bool,
+        warning: Option<Failure>,
     ) {
         let entries = history.entries();
         self.returned.push(
@@ -32,19 +42,52 @@ impl Summary {
                 .count(),
         );
         self.invoked += entries.len();
-        self.has_checks |= has_checks;
+        self.has_checks |= clients.has_checks();
+        // With recovery, the run itself has checked the kinds.
+        for entry in entries.iter().filter(|_| !clients.checks_recovery) {
+            if let Some(kind) = clients.kind(&entry.operation) {
+                *self.kinds.entry(kind).or_default() |= entry.returned.is_some();
+            }
+        }
+        if let Some(warning) = warning {
+            self.warnings += 1;
+            if self
+                .first_warning
+                .as_ref()
+                .is_none_or(|(seed, _)| plan.seed < *seed)
+            {
+                self.first_warning = Some((plan.seed, warning));
+            }
+        }
+        let has_outage = clients.checks_recovery && plan.settings.tolerated.is_some();
+        self.without_outage += usize::from(!has_outage);
         let clocks = plan
             .clock_faults()
             .into_iter()
             .map(|_| "wrong clock".to_owned());
-        for name in trace
-            .faults()
-            .iter()
-            .map(|injected| injected.fault.to_string())
-            .chain(clocks)
-        {
+        for name in trace.faults().iter().map(ToString::to_string).chain(clocks) {
             *self.faults.entry(name).or_default() += 1;
         }
+    }
+
+    /// Describes the operations that made no progress, although their seeds passed.
+    pub(super) fn warning(&self) -> Option<String> {
+        if let Some((seed, failure)) = &self.first_warning {
+            return Some(format!(
+                "some operations made no progress in {} of {} seeds. SEED={seed}: {}\n\
+                 Call `Simulation::tolerates` to fail such seeds, or exempt the operations with `Clients::kinds`.",
+                self.warnings,
+                self.returned.len(),
+                escape_lines(failure),
+            ));
+        }
+        let (kind, _) = self
+            .kinds
+            .iter()
+            .find(|(_, has_returned)| !**has_returned)?;
+        Some(format!(
+            "no `{kind}` returned in any seed. If that is correct, exempt it with `Clients::kinds`."
+        ))
     }
 }
 
@@ -60,6 +103,8 @@ impl Display for Summary {
         let total: usize = returned.iter().sum();
         if total == 0 {
             write!(f, "{seeds} ran, but nothing was checked")?;
+        } else if self.warning().is_some() {
+            write!(f, "{seeds} ran, but some operations made no progress")?;
         } else if self.has_checks {
             write!(f, "{seeds} {hold}")?;
         } else {
@@ -80,8 +125,15 @@ impl Display for Summary {
             .map(|(name, count)| format!("{name} {count}"))
             .collect();
         if faults.is_empty() {
-            return f.write_str("no faults were injected");
+            f.write_str("no faults were injected")?;
+        } else {
+            write!(f, "faults injected: {}", faults.join(", "))?;
         }
-        write!(f, "faults injected: {}", faults.join(", "))
+        if self.without_outage > 0 {
+            f.write_str(
+                "\nprogress with replicas down was not checked; see `Simulation::tolerates`",
+            )?;
+        }
+        Ok(())
     }
 }

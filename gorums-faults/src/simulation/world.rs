@@ -5,19 +5,21 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use gorums_runtime::errors::SystemError;
+use gorums_runtime::facts::{self, Statement};
 use gorums_runtime::{NodeId, Server, System};
 
 use super::network::Network;
 use super::plan::Plan;
-use super::schedule::Trigger;
+use super::schedule::{Action, Trigger};
 use super::socket::{self, SharedNetwork};
 use crate::disk::{Disk, DiskEvent, SimulatedDisk};
-use crate::executor::{Clock, Executor, Executors, capture};
+use crate::executor::{Clock, Executor, Executors, Panicked, capture, ensure_hook};
+use crate::facts::{Facts, subject};
 use crate::fault::Fault;
 use crate::host::Host;
 use crate::seeds::Failure;
 use crate::sync::lock;
-use crate::trace::{Event, Trace, show_changes};
+use crate::trace::{Event, Trace, show_changes, truncate};
 
 /// The factor by which each message reduces the weight of earlier messages in [`Machine::load`].
 const LOAD_DECAY: f64 = 0.95;
@@ -33,7 +35,7 @@ pub(super) struct Machine {
     process: Option<Executor>,
     pub(super) is_paused: bool,
     /// A decaying count of sent messages.
-    pub(super) load: f64,
+    load: f64,
 }
 
 impl Machine {
@@ -60,6 +62,7 @@ pub(super) struct World<'a> {
     pub(super) network: SharedNetwork,
     pub(super) executors: Executors,
     pub(super) trace: &'a Trace,
+    facts: Facts,
     make_replica: &'a MakeReplica,
 }
 
@@ -69,7 +72,7 @@ impl<'a> World<'a> {
         make_replica: &'a MakeReplica,
         trace: &'a Trace,
     ) -> Result<Self, Failure> {
-        let mut rng = Rng::with_seed(plan.seed).fork().fork();
+        let mut rng = Rng::with_seed(plan.noise).fork().fork();
         let replicas = (1..=plan.settings.replicas).map(Host::Replica);
         let hosts: Vec<_> = replicas
             .chain((1..=plan.settings.clients).map(Host::Client))
@@ -87,7 +90,8 @@ impl<'a> World<'a> {
             Fault::PowerFailure => plan.clocks.len(),
             _ => 0,
         });
-        let processes = 1 + plan.clocks.len() + restarts.sum::<usize>().min(MAX_SPARE_EXECUTORS);
+        let restarts = restarts.sum::<usize>() + plan.settings.tolerated.unwrap_or(0) as usize;
+        let processes = 1 + plan.clocks.len() + restarts.min(MAX_SPARE_EXECUTORS);
         Ok(Self {
             now: Duration::ZERO,
             hosts,
@@ -95,6 +99,7 @@ impl<'a> World<'a> {
             network: Arc::new(Mutex::new(network)),
             executors: Executors::with_capacity(processes)?,
             trace,
+            facts: Facts::default(),
             make_replica,
         })
     }
@@ -105,6 +110,14 @@ impl<'a> World<'a> {
 
     pub(super) fn machine(&mut self, id: u32) -> &mut Machine {
         &mut self.machines[id as usize - 1]
+    }
+
+    /// Returns the ids of the replicas, with the busiest last.
+    pub(super) fn by_load(&self) -> Vec<u32> {
+        let load = |id: &u32| self.machines[*id as usize - 1].load;
+        let mut ids: Vec<_> = self.replicas().collect();
+        ids.sort_by(|a, b| load(a).total_cmp(&load(b)));
+        ids
     }
 
     pub(super) fn advance_to(&mut self, now: Duration) {
@@ -133,7 +146,11 @@ impl<'a> World<'a> {
             });
             Ok::<_, SystemError>(())
         };
-        capture(host, || process.block_on(main))??;
+        let (result, statements) = facts::collect(|| capture(host, || process.block_on(main)));
+        self.check(host, statements)?;
+        result.inspect_err(|panicked| self.record_panic(host, panicked))??;
+        // The replica may have installed a hook of its own.
+        ensure_hook();
         self.step(id).map(drop)
     }
 
@@ -163,32 +180,34 @@ impl<'a> World<'a> {
     }
 
     /// Runs a replica at the current time, unless it is down or paused. Returns its actions.
-    pub(super) fn step(&mut self, id: u32) -> Result<Vec<Trigger>, Failure> {
+    pub(super) fn step(&mut self, id: u32) -> Result<Vec<Action>, Failure> {
+        let host = Host::Replica(id);
         let machine = &self.machines[id as usize - 1];
         let Some(process) = machine.process.as_ref().filter(|_| !machine.is_paused) else {
             return Ok(Vec::new());
         };
-        let result = capture(Host::Replica(id), || process.step(self.now));
+        let (result, statements) = facts::collect(|| capture(host, || process.step(self.now)));
         // Messages leave at the end of the step, after the commits that they acknowledge.
         let disk_actions = self.observe_disk(id);
-        let mut actions = lock(&self.network).flush(self.trace);
-        for action in &actions {
+        let mut actions = self.check(host, statements)?;
+        let sends = lock(&self.network).flush(self.trace);
+        for action in &sends {
             for machine in &mut self.machines {
                 machine.load *= LOAD_DECAY;
             }
             // A leader differs from its followers mainly by sending requests.
-            self.machine(id).load += if *action == Trigger::Request {
+            self.machine(id).load += if action.trigger == Trigger::Request {
                 3.0
             } else {
                 1.0
             };
         }
-        if !actions.is_empty() && self.machine(id).disk.has_pending() {
-            actions.push(Trigger::SendDuringCommit);
-        }
+        let sends_early = !sends.is_empty() && self.machine(id).disk.has_pending();
+        actions.extend(sends);
+        actions.extend(sends_early.then_some(Trigger::SendDuringCommit.into()));
         actions.extend(disk_actions);
         if let Err(panicked) = result {
-            self.trace.detail(|| Event::Note(panicked.to_string()));
+            self.record_panic(host, &panicked);
             if self.machine(id).disk.is_open() {
                 return Err(panicked.into());
             }
@@ -198,23 +217,61 @@ impl<'a> World<'a> {
         Ok(actions)
     }
 
-    fn observe_disk(&mut self, id: u32) -> Vec<Trigger> {
+    /// Records the statements of a step, and checks its facts.
+    pub(super) fn check(
+        &mut self,
+        host: Host,
+        statements: Vec<Statement>,
+    ) -> Result<Vec<Action>, Failure> {
+        let mut actions = Vec::new();
+        for statement in statements {
+            let (trigger, subject) = match statement {
+                Statement::Note(text) => {
+                    let text = truncate(text);
+                    self.trace.detail(|| Event::Note {
+                        host,
+                        text: text.clone(),
+                    });
+                    (Trigger::Note, text)
+                }
+                Statement::Fact { name, key, value } => {
+                    let subject = subject(name, &key);
+                    self.trace.detail(|| Event::Fact {
+                        host,
+                        subject: subject.clone(),
+                        value: truncate(value.clone()),
+                    });
+                    if !self.facts.state(host, self.now, subject, value)? {
+                        continue;
+                    }
+                    (Trigger::Fact, name.to_owned())
+                }
+            };
+            actions.push(Action { trigger, subject });
+        }
+        Ok(actions)
+    }
+
+    fn record_panic(&self, host: Host, panicked: &Panicked) {
+        self.trace.detail(|| Event::Panic {
+            host,
+            text: panicked.to_string(),
+        });
+    }
+
+    fn observe_disk(&mut self, id: u32) -> Vec<Action> {
         let mut actions = Vec::new();
         let host = Host::Replica(id);
-        for (event, changes) in self.machine(id).disk.take_events() {
-            let (trigger, verb) = match event {
-                DiskEvent::Started => (Some(Trigger::CommitStart), "starts to commit"),
-                DiskEvent::Written => (Some(Trigger::CommitEnd), "commits"),
-                DiskEvent::Lost => (None, "fails to commit"),
-            };
-            actions.extend(trigger);
-            self.trace.detail(|| {
-                let text = format!("  {host} {verb} {}", show_changes(&changes));
-                if event == DiskEvent::Written {
-                    Event::Commit { host, text }
-                } else {
-                    Event::Note(text)
-                }
+        for (stage, changes) in self.machine(id).disk.take_events() {
+            match stage {
+                DiskEvent::Started => actions.push(Trigger::CommitStart.into()),
+                DiskEvent::Written => actions.push(Trigger::CommitEnd.into()),
+                DiskEvent::Lost => {}
+            }
+            self.trace.detail(|| Event::Commit {
+                host,
+                stage,
+                changes: show_changes(&changes),
             });
         }
         actions

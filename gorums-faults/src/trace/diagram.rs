@@ -1,137 +1,78 @@
-//! Draws a run as a space-time diagram in SVG.
+//! Draws an [`Excerpt`] as a space-time diagram in SVG.
 //!
-//! Time runs from left to right, with one column for each millisecond in which something happens.
+//! Time runs from left to right, with one column for each millisecond in which a shown event happens. The landmarks are
+//! numbered, and listed below the lanes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::{self, Display, Formatter, Write};
+use std::fmt::{self, Display, Formatter};
 use std::time::Duration;
 
 use super::event::{Event, line};
+use super::excerpt::Excerpt;
+use crate::disk::DiskEvent;
 use crate::fault::Fault;
 use crate::host::Host;
+use crate::text::{escape, shorten};
 
 // Lengths are in pixels.
+const WIDTH: usize = 1280;
 const LEFT: usize = 100;
-const RIGHT: usize = 90;
-const TOP: usize = 115;
-const MIN_WIDTH: usize = 960;
-const MIN_COLUMN_WIDTH: usize = 14;
-const LANE_HEIGHT: usize = 64;
+const RIGHT: usize = 180;
+const AXIS: usize = 74;
+const TOP: usize = 120;
+const LANE_HEIGHT: usize = 66;
 const OPERATION_HEIGHT: usize = 18;
-const LINE_HEIGHT: usize = 18;
+const FAULT_HEIGHT: usize = 22;
+const LINE_HEIGHT: usize = 17;
 const CHAR_WIDTH: usize = 7;
+const BADGE_WIDTH: usize = 18;
 
-const MAX_COLUMNS: usize = 400;
+const MAX_LABEL_CHARS: usize = 32;
 
-/// The columns that are shown before the first highlighted operation.
-const CONTEXT_COLUMNS: usize = 8;
-
-const LEGEND: &str = "Boxes are operations (red: offending, blue: related, dashed: lost). Arrows are requests and dashed \
-    replies (×: never arrived). Green dots are commits. Hover for details.";
+const LEGEND: &str = "Red: where the failure shows. Blue: what it conflicts with. Arrows: requests and dashed replies (×: \
+    never arrived). Green dots: commits (hollow: lost). Diamonds: facts. Triangles: restarts. Grey stripes: folded \
+    events. Hover for details.";
 
 const MARKERS: &str = r##"<defs>
 <marker id="arrow" markerUnits="userSpaceOnUse" markerWidth="7" markerHeight="6" refX="7" refY="3" orient="auto"><path d="M0 0L7 3L0 6z" fill="#7b8794"/></marker>
 <marker id="cross" markerUnits="userSpaceOnUse" markerWidth="8" markerHeight="8" refX="4" refY="4"><path d="M0 0L8 8M8 0L0 8" stroke="#1f2933"/></marker>
 </defs>"##;
 
-struct Operation<'a> {
-    host: Host,
-    start: Duration,
-    end: Duration,
-    is_lost: bool,
-    text: &'a str,
-    /// The CSS class of a highlighted operation.
-    highlight: Option<&'static str>,
-}
-
 pub(super) struct Diagram<'a> {
-    events: &'a [(Duration, Event)],
+    excerpt: &'a Excerpt<'a>,
     title: &'a str,
     hosts: Vec<Host>,
-    operations: Vec<Operation<'a>>,
-    /// Arrival times, by the index of the `Send` event.
-    arrivals: BTreeMap<usize, Duration>,
-    columns: Vec<Duration>,
-    /// Whether columns are omitted in the middle.
-    has_gap: bool,
 }
 
 impl<'a> Diagram<'a> {
-    pub(super) fn new(
-        events: &'a [(Duration, Event)],
-        title: &'a str,
-        highlighted: &[u64],
-    ) -> Self {
-        let last_time = events.last().map_or(Duration::ZERO, |(time, _)| *time);
+    pub(super) fn new(excerpt: &'a Excerpt<'a>, title: &'a str) -> Self {
         let mut hosts = BTreeSet::new();
-        let mut operations: Vec<Operation<'_>> = Vec::new();
-        let mut arrivals = BTreeMap::new();
-        for &(time, ref event) in events {
-            match event {
-                Event::Invoke {
-                    host,
-                    invoked,
-                    text,
-                } => {
-                    hosts.insert(*host);
-                    // A cancelled operation has no `Return` event.
-                    if let Some(previous) = operations.iter_mut().rfind(|other| other.host == *host)
-                    {
-                        previous.end = previous.end.min(time);
-                    }
-                    let class = if highlighted.last() == Some(invoked) {
-                        "offending"
-                    } else {
-                        "related"
-                    };
-                    let highlight = highlighted.contains(invoked).then_some(class);
-                    operations.push(Operation {
-                        host: *host,
-                        start: time,
-                        end: last_time,
-                        is_lost: true,
-                        text,
-                        highlight,
-                    });
-                }
-                Event::Return {
-                    host,
-                    is_lost,
-                    text,
-                } => {
-                    if let Some(operation) =
-                        operations.iter_mut().rfind(|other| other.host == *host)
-                    {
-                        (operation.end, operation.is_lost, operation.text) = (time, *is_lost, text);
-                    }
-                }
-                Event::Send { from, to, .. } => hosts.extend([from, to]),
-                Event::Arrive { send } => arrivals.extend([(*send, time)]),
-                Event::Commit { host, .. } => hosts.extend([host]),
-                Event::Fault {
-                    hosts: affected, ..
-                } => hosts.extend(affected.iter().filter(|host| host.is_replica())),
-                Event::Note(_) => {}
+        for (index, (_, event)) in excerpt.events.iter().enumerate() {
+            let is_shown = excerpt.shown.contains(&index);
+            hosts.extend(event.host().filter(|host| is_shown || host.is_replica()));
+            if let Event::Send { to, .. } = event
+                && is_shown
+            {
+                hosts.insert(*to);
             }
         }
-        let (columns, has_gap) = select_columns(events, &operations);
         Self {
-            events,
+            excerpt,
             title,
             hosts: hosts.into_iter().collect(),
-            operations,
-            arrivals,
-            columns,
-            has_gap,
         }
     }
 
-    fn column_width(&self) -> usize {
-        MIN_COLUMN_WIDTH.max((MIN_WIDTH - LEFT - RIGHT) / self.columns.len().max(1))
+    fn shown(&self) -> impl Iterator<Item = (usize, Duration, &'a Event)> + use<'a> {
+        let (events, shown) = (self.excerpt.events, &self.excerpt.shown);
+        shown
+            .iter()
+            .map(|&index| (index, events[index].0, &events[index].1))
     }
 
     fn x(&self, time: Duration) -> usize {
-        LEFT + self.column_width() * self.columns.partition_point(|column| *column < time)
+        let columns = &self.excerpt.columns;
+        LEFT + (WIDTH - LEFT - RIGHT) * columns.range(..time).count() / columns.len().max(1)
     }
 
     fn y(&self, host: Host) -> usize {
@@ -142,73 +83,105 @@ impl<'a> Diagram<'a> {
         TOP + LANE_HEIGHT * self.hosts.len() - LANE_HEIGHT / 2
     }
 
-    /// Returns whether any column lies between the two times, inclusive.
-    fn is_visible(&self, start: Duration, end: Duration) -> bool {
-        let first = self.columns.partition_point(|column| *column < start);
-        self.columns.get(first).is_some_and(|column| *column <= end)
+    /// Returns the CSS class of a culprit.
+    fn highlight(&self, index: usize) -> Option<&'static str> {
+        let culprits = &self.excerpt.culprits;
+        if culprits.last() == Some(&index) {
+            return Some("offending");
+        }
+        culprits.contains(&index).then_some("related")
+    }
+
+    /// Draws an SVG element whose tooltip describes an event.
+    fn shape(
+        &self,
+        f: &mut Formatter<'_>,
+        index: usize,
+        tag: &str,
+        class: &str,
+        geometry: fmt::Arguments<'_>,
+    ) -> fmt::Result {
+        let tooltip = xml(&line(self.excerpt.events, index));
+        writeln!(
+            f,
+            r#"<{tag} class="{class}" {geometry}><title>{tooltip}</title></{tag}>"#
+        )
+    }
+
+    fn bar(
+        &self,
+        f: &mut Formatter<'_>,
+        index: usize,
+        class: &str,
+        host: Host,
+        [start, end]: [Duration; 2],
+        height: usize,
+    ) -> fmt::Result {
+        let (x, y) = (self.x(start), self.y(host) - height / 2);
+        let width = (self.x(end) - x).max(4);
+        let geometry = format_args!(r#"x="{x}" y="{y}" width="{width}" height="{height}" rx="3""#);
+        self.shape(f, index, "rect", class, geometry)
     }
 
     fn draw_axes(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let (right, bottom) = (self.x(Duration::MAX), self.bottom());
-        for time in self
-            .columns
-            .iter()
-            .step_by(70_usize.div_ceil(self.column_width()))
-        {
-            let x = self.x(*time);
-            writeln!(f, r#"<path class="grid" d="M{x} 74V{bottom}"/>"#)?;
-            text(
-                f,
-                "small",
-                (x - 12, 70),
-                &format!("{} ms", time.as_millis()),
-            )?;
+        let (events, height) = (self.excerpt.events, self.bottom() - AXIS);
+        let (mut free, mut previous) = (0, None);
+        for &time in &self.excerpt.columns {
+            let x = self.x(time);
+            let since = events.partition_point(|(other, _)| Some(*other) <= previous);
+            let folded = events.partition_point(|(other, _)| *other < time) - since;
+            if folded > 0 {
+                let middle = previous.map_or(x - 8, |previous| self.x(previous).midpoint(x));
+                let title = format!("<title>{folded} events are folded</title>");
+                writeln!(
+                    f,
+                    r#"<path class="fold" d="M{middle} {AXIS}v{height}">{title}</path>"#
+                )?;
+            }
+            if x >= free {
+                free = x + 60;
+                writeln!(f, r#"<path class="lane" d="M{x} {AXIS}v5"/>"#)?;
+                text(
+                    f,
+                    "small",
+                    (x - 12, AXIS - 4),
+                    &format!("{} ms", time.as_millis()),
+                )?;
+            }
+            previous = Some(time);
         }
         for &host in &self.hosts {
             let y = self.y(host);
-            writeln!(f, r#"<path class="lane" d="M{} {y}H{right}"/>"#, LEFT - 10)?;
+            writeln!(
+                f,
+                r#"<path class="lane" d="M{} {y}H{}"/>"#,
+                LEFT - 10,
+                WIDTH - RIGHT
+            )?;
             text(f, "host", (16, y + 4), &host.to_string())?;
-            text(f, "host", (right + 12, y + 4), &host.to_string())?;
-        }
-        if self.has_gap {
-            let x = self.x(self.columns[MAX_COLUMNS / 2]) - MIN_COLUMN_WIDTH / 2;
-            writeln!(f, r#"<path class="gap" d="M{x} 74V{bottom}"/>"#)?;
-            text(f, "small", (x - 35, bottom + 10), "events omitted")?;
         }
         Ok(())
     }
 
     fn draw_faults(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        for (index, (time, event)) in self.events.iter().enumerate() {
-            if let Event::Fault {
+        for (index, time, event) in self.shown() {
+            let Event::Fault {
                 fault,
                 hosts,
                 until,
                 ..
             } = event
-                && self.is_visible(*time, *until)
-            {
-                let class = match fault {
-                    Fault::Crash | Fault::PowerFailure => "down",
-                    Fault::Pause | Fault::DiskStall | Fault::DiskError => "fault stalled",
-                    _ => "fault",
-                };
-                for host in hosts.iter().filter(|host| self.hosts.contains(host)) {
-                    self.draw_box(
-                        f,
-                        class,
-                        *host,
-                        (*time, *until),
-                        26,
-                        &line(self.events, index),
-                    )?;
-                    text(
-                        f,
-                        "host halo",
-                        (self.x(*time), self.y(*host) - 17),
-                        &fault.to_string(),
-                    )?;
-                }
+            else {
+                continue;
+            };
+            let class = match fault {
+                Fault::Crash | Fault::PowerFailure => "down",
+                Fault::Pause | Fault::DiskStall | Fault::DiskError => "fault stalled",
+                _ => "fault",
+            };
+            let times = [time, until.unwrap_or(Duration::MAX)];
+            for &host in hosts.iter().filter(|host| self.hosts.contains(host)) {
+                self.bar(f, index, class, host, times, FAULT_HEIGHT)?;
             }
         }
         Ok(())
@@ -217,137 +190,140 @@ impl<'a> Diagram<'a> {
     fn draw_messages(&self, f: &mut Formatter<'_>) -> fmt::Result {
         // The right edge of the latest label on each lane.
         let mut labelled = BTreeMap::new();
-        for (index, &(sent, ref event)) in self.events.iter().enumerate() {
+        for (index, sent, event) in self.shown() {
             let Event::Send { from, to, message } = event else {
                 continue;
             };
-            let arrival = self.arrivals.get(&index).copied();
-            if !self.is_visible(sent, arrival.unwrap_or(sent)) {
-                continue;
-            }
-            let (x, y) = (self.x(sent), self.y(*from));
-            let (end_x, end_y) = match arrival {
-                Some(arrival) if to.is_replica() => (self.x(arrival), self.y(*to)),
-                Some(arrival) => (self.x(arrival), self.y(*to) - OPERATION_HEIGHT / 2),
-                None => (
-                    x + MIN_COLUMN_WIDTH,
-                    if from < to {
-                        self.y(*to) - 24
-                    } else {
-                        self.y(*to) + 24
-                    },
-                ),
+            let (x, y, target) = (self.x(sent), self.y(*from), self.y(*to));
+            let (end_x, end_y, lost) = match self.excerpt.causes.arrival(index) {
+                Some(arrival) => (self.x(self.excerpt.events[arrival].0), target, ""),
+                None if from < to => (x + 12, target - 24, " dropped"),
+                None => (x + 12, target + 24, " dropped"),
             };
-            let caller = if message.is_reply { to } else { from };
-            let mut operations = self.operations.iter().filter(|operation| {
-                operation.host == *caller && (operation.start..=operation.end).contains(&sent)
-            });
-            let classes = [
-                Some("message"),
-                message.is_reply.then_some("reply"),
-                arrival.is_none().then_some("dropped"),
-                operations.find_map(|operation| operation.highlight),
-            ];
-            let class = classes.into_iter().flatten().collect::<Vec<_>>().join(" ");
-            let tooltip = line(self.events, index);
+            let reply = if message.is_reply { " reply" } else { "" };
+            let class = format!("message{reply}{lost}");
+            self.shape(
+                f,
+                index,
+                "path",
+                &class,
+                format_args!(r#"d="M{x} {y}L{end_x} {end_y}""#),
+            )?;
+            if !message.is_reply && labelled.get(from).is_none_or(|edge| *edge <= x) {
+                let label = shorten(&message.method, MAX_LABEL_CHARS);
+                labelled.insert(from, x + CHAR_WIDTH * label.len());
+                text(f, "small halo", (x, y + 22), &label)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Draws operations, commits, facts and restarts.
+    fn draw_marks(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        for (index, time, event) in self.shown() {
+            let Some(host) = event.host() else { continue };
+            let (x, y, highlight) = (self.x(time), self.y(host), self.highlight(index));
+            match (event, highlight) {
+                (Event::Invoke { .. }, Some(class)) => {
+                    let times = [time, Duration::MAX];
+                    self.bar(
+                        f,
+                        index,
+                        &format!("{class} lost"),
+                        host,
+                        times,
+                        OPERATION_HEIGHT,
+                    )?;
+                }
+                (Event::Return { is_lost, .. }, Some(class)) => {
+                    let invocation = self.excerpt.causes.origin(index).unwrap_or(index);
+                    let times = [self.excerpt.events[invocation].0, time];
+                    let lost = if *is_lost { " lost" } else { "" };
+                    self.bar(
+                        f,
+                        index,
+                        &format!("{class}{lost}"),
+                        host,
+                        times,
+                        OPERATION_HEIGHT,
+                    )?;
+                }
+                (Event::Commit { stage, .. }, _) if *stage != DiskEvent::Started => {
+                    let class = if *stage == DiskEvent::Lost {
+                        "commit lost"
+                    } else {
+                        "commit"
+                    };
+                    self.shape(
+                        f,
+                        index,
+                        "circle",
+                        class,
+                        format_args!(r#"cx="{x}" cy="{y}" r="4""#),
+                    )?;
+                }
+                (Event::Fact { .. }, _) => {
+                    let geometry = format_args!(r#"d="M{x} {y}m0 -10l4 4l-4 4l-4 -4z""#);
+                    self.shape(f, index, "path", "fact", geometry)?;
+                }
+                (Event::Restart { .. }, _) => {
+                    let geometry = format_args!(r#"d="M{x} {y}m0 -7l10 7l-10 7z""#);
+                    self.shape(f, index, "path", "restart", geometry)?;
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Draws a numbered badge above each landmark, and lists the landmarks below the lanes.
+    fn draw_landmarks(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let events = self.excerpt.events;
+        // The right edges of the latest labels in the two rows above each lane.
+        let mut edges = BTreeMap::<_, [usize; 2]>::new();
+        for (number, &index) in (1..).zip(&self.excerpt.landmarks) {
+            let (time, event) = &events[index];
+            let (class, label) = match event {
+                Event::Fault { fault, .. } => ("cause", fault.to_string()),
+                Event::Fact { subject, value, .. } => ("note", format!("{subject} = {value}")),
+                Event::Note { text, .. }
+                | Event::Invoke { text, .. }
+                | Event::Return { text, .. } => ("note", text.clone()),
+                Event::Panic { .. } => ("note", "panic".to_owned()),
+                _ => ("note", String::new()),
+            };
+            let class = self.highlight(index).unwrap_or(class);
+            let baseline = self.bottom() + 8 + LINE_HEIGHT * number;
+            badge(f, class, (24, baseline), number)?;
+            let description = shorten(&line(events, index), (WIDTH - 40) * 2 / 13);
+            text(f, "label", (38, baseline), &description)?;
+
+            let Some(host) = event.host() else { continue };
+            let (x, edges) = (self.x(*time), edges.entry(host).or_default());
+            let row = usize::from(edges[0] > x && edges[1] < edges[0]);
+            let left = x.max(edges[row]).min(WIDTH - BADGE_WIDTH);
+            let baseline = self.y(host) - 16 - LINE_HEIGHT * row;
             writeln!(
                 f,
-                r#"<path class="{class}" d="M{x} {y}L{end_x} {end_y}"><title>{}</title></path>"#,
-                Escaped(&tooltip)
+                r#"<path class="lane" d="M{x} {}L{left} {baseline}"/>"#,
+                self.y(host)
             )?;
-            if !message.is_reply
-                && self.is_visible(sent, sent)
-                && labelled.get(from).is_none_or(|edge| *edge <= x)
-            {
-                labelled.insert(from, x + CHAR_WIDTH * message.method.len());
-                text(f, "small halo", (x, y + 22), &message.method)?;
-            }
+            badge(f, class, (left, baseline), number)?;
+            let space = (WIDTH - left - BADGE_WIDTH) / CHAR_WIDTH;
+            let label = shorten(&label, MAX_LABEL_CHARS.min(space));
+            text(f, "halo", (left + 11, baseline), &label)?;
+            edges[row] = left + BADGE_WIDTH + CHAR_WIDTH * label.chars().count();
         }
         Ok(())
-    }
-
-    fn draw_commits(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        for (index, &(time, ref event)) in self.events.iter().enumerate() {
-            if let Event::Commit { host, .. } = event
-                && self.is_visible(time, time)
-            {
-                let (x, y, tooltip) = (self.x(time), self.y(*host), line(self.events, index));
-                writeln!(
-                    f,
-                    r#"<circle class="commit" cx="{x}" cy="{y}" r="4"><title>{}</title></circle>"#,
-                    Escaped(&tooltip)
-                )?;
-            }
-        }
-        Ok(())
-    }
-
-    fn draw_operations(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        for operation in &self.operations {
-            let Operation {
-                host, start, end, ..
-            } = *operation;
-            if !self.is_visible(start, end) {
-                continue;
-            }
-            let lost = if operation.is_lost { " lost" } else { "" };
-            let class = format!("{}{lost}", operation.highlight.unwrap_or("operation"));
-            let tooltip = format!(
-                "{} ({} to {} ms){lost}",
-                operation.text,
-                start.as_millis(),
-                end.as_millis()
-            );
-            self.draw_box(f, &class, host, (start, end), OPERATION_HEIGHT, &tooltip)?;
-            let max_chars = (self.x(end) - self.x(start)) / CHAR_WIDTH;
-            if operation.highlight.is_some() && operation.text.chars().count() > max_chars {
-                text(
-                    f,
-                    "halo",
-                    (self.x(start), self.y(host) - 13),
-                    &shorten(operation.text, 40),
-                )?;
-            } else {
-                text(
-                    f,
-                    "label",
-                    (self.x(start) + 3, self.y(host) + 4),
-                    &shorten(operation.text, max_chars),
-                )?;
-            }
-        }
-        Ok(())
-    }
-
-    fn draw_box(
-        &self,
-        f: &mut Formatter<'_>,
-        class: &str,
-        host: Host,
-        (start, end): (Duration, Duration),
-        height: usize,
-        tooltip: &str,
-    ) -> fmt::Result {
-        let (x, y) = (self.x(start), self.y(host) - height / 2);
-        let width = (self.x(end) - x).max(4);
-        writeln!(
-            f,
-            r#"<rect class="{class}" x="{x}" y="{y}" width="{width}" height="{height}" rx="3"><title>{}</title></rect>"#,
-            Escaped(tooltip)
-        )
     }
 }
 
 impl Display for Diagram<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let faults = (0..self.events.len())
-            .filter(|index| matches!(self.events[*index].1, Event::Fault { .. }));
-        let faults: Vec<_> = faults.map(|index| line(self.events, index)).collect();
-        let width = MIN_WIDTH.max(self.x(Duration::MAX) + RIGHT);
-        let height = self.bottom() + LINE_HEIGHT * (faults.len() + 2);
+        let height = self.bottom() + LINE_HEIGHT * (self.excerpt.landmarks.len() + 2);
         writeln!(
             f,
-            r#"<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}">"#
+            r#"<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}">"#
         )?;
         writeln!(
             f,
@@ -355,107 +331,65 @@ impl Display for Diagram<'_> {
             include_str!("diagram.css")
         )?;
         writeln!(f, r#"<rect width="100%" height="100%" fill="white"/>"#)?;
-        text(f, "title", (16, 26), &shorten(self.title, width / 10))?;
+        text(f, "title", (16, 26), &shorten(self.title, WIDTH / 10))?;
         text(f, "small", (16, 45), LEGEND)?;
         self.draw_axes(f)?;
-        self.draw_messages(f)?;
         self.draw_faults(f)?;
-        self.draw_commits(f)?;
-        self.draw_operations(f)?;
-        for (row, fault) in (1..).zip(&faults) {
-            text(
-                f,
-                "label",
-                (16, self.bottom() + 8 + LINE_HEIGHT * row),
-                fault,
-            )?;
-        }
+        self.draw_marks(f)?;
+        self.draw_messages(f)?;
+        self.draw_landmarks(f)?;
         writeln!(f, "</svg>")
     }
 }
 
-/// Returns the times around the highlighted operations, or else at the end of the run, and whether there is a gap.
-fn select_columns(
-    events: &[(Duration, Event)],
-    operations: &[Operation<'_>],
-) -> (Vec<Duration>, bool) {
-    let mut columns: Vec<_> = events.iter().map(|(time, _)| *time).collect();
-    columns.dedup();
-    if let Some(offending) = operations
-        .iter()
-        .find(|operation| operation.highlight == Some("offending"))
-    {
-        columns.retain(|time| *time <= offending.end);
-    }
-    let highlighted: Vec<_> = operations
-        .iter()
-        .filter(|operation| operation.highlight.is_some())
-        .collect();
-    let first = match highlighted[..] {
-        [first, _, ..] => columns
-            .partition_point(|time| *time < first.start)
-            .saturating_sub(CONTEXT_COLUMNS),
-        _ => columns.len().saturating_sub(MAX_COLUMNS / 2),
-    };
-    columns.drain(..first);
-    let has_gap = columns.len() > MAX_COLUMNS;
-    if has_gap {
-        columns.drain(MAX_COLUMNS / 2..columns.len() - MAX_COLUMNS / 2);
-    }
-    (columns, has_gap)
+/// Draws a number in a circle, centred on `x`.
+fn badge(
+    f: &mut Formatter<'_>,
+    class: &str,
+    (x, baseline): (usize, usize),
+    number: usize,
+) -> fmt::Result {
+    writeln!(
+        f,
+        r#"<circle class="{class}" cx="{x}" cy="{}" r="8"/>"#,
+        baseline - 4
+    )?;
+    text(f, "number", (x, baseline), &number.to_string())
 }
 
 fn text(f: &mut Formatter<'_>, class: &str, (x, y): (usize, usize), text: &str) -> fmt::Result {
     writeln!(
         f,
         r#"<text class="{class}" x="{x}" y="{y}">{}</text>"#,
-        Escaped(text)
+        xml(text)
     )
 }
 
-fn shorten(text: &str, max_chars: usize) -> String {
-    if text.chars().count() <= max_chars {
-        return text.to_owned();
-    }
-    text.chars()
-        .take(max_chars.saturating_sub(1))
-        .chain(['…'])
-        .take(max_chars)
-        .collect()
-}
-
-/// Text as the content of an XML element.
-struct Escaped<'a>(&'a str);
-
-impl Display for Escaped<'_> {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        self.0.trim().chars().try_for_each(|c| match c {
-            '<' => f.write_str("&lt;"),
-            '>' => f.write_str("&gt;"),
-            '&' => f.write_str("&amp;"),
-            // XML forbids most of these even as character references.
-            '\0'..' ' | '\u{fffe}' | '\u{ffff}' => write!(f, "{}", c.escape_default()),
-            _ => f.write_char(c),
-        })
-    }
+/// Returns `text` as the content of an XML element.
+fn xml(text: &str) -> String {
+    let text = escape(text.trim()).replace('&', "&amp;");
+    text.replace('<', "&lt;").replace('>', "&gt;")
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::event::Message;
+    use super::super::excerpt::Focus;
     use super::*;
 
     /// Returns operations that each send a message and cause a commit, with `text` wherever user text can appear.
     fn events(operations: u64, text: &str) -> Vec<(Duration, Event)> {
         let (host, to, text) = (Host::Client(1), Host::Replica(1), || text.to_owned());
-        let events = (0..operations).flat_map(|invoked| {
+        let mut events = Vec::new();
+        for invoked in 0..operations {
             let message = Message {
                 is_reply: false,
                 method: text(),
-                name: text(),
+                call: text(),
                 content: text(),
             };
-            [
+            let send = events.len() + 1;
+            events.extend([
                 Event::Invoke {
                     host,
                     invoked,
@@ -466,43 +400,68 @@ mod tests {
                     to,
                     message,
                 },
+                Event::Arrive { host: to, send },
                 Event::Commit {
+                    host: to,
+                    stage: DiskEvent::Written,
+                    changes: text(),
+                },
+                Event::Note {
                     host: to,
                     text: text(),
                 },
+                Event::Fact {
+                    host: to,
+                    subject: text(),
+                    value: text(),
+                },
                 Event::Return {
                     host,
+                    invoked,
                     is_lost: false,
                     text: text(),
                 },
-            ]
-        });
+            ]);
+        }
         (0..).map(Duration::from_millis).zip(events).collect()
+    }
+
+    fn draw(events: &[(Duration, Event)], title: &str, focus: &Focus<'_>) -> String {
+        Diagram::new(&Excerpt::new(events, focus), title).to_string()
     }
 
     #[test]
     fn user_text_is_escaped() {
         let text = "<script>&\0";
-        let svg = Diagram::new(&events(2, text), text, &[1]).to_string();
-        assert!(svg.contains(r"&lt;script&gt;&amp;\u{0}"));
-        assert!(!svg.contains("<scr") && !svg.contains('\0'), "{svg}");
+        for focus in [Focus::Operations(&[1]), Focus::Fact(text)] {
+            let svg = draw(&events(2, text), text, &focus);
+            assert!(svg.contains(r"&lt;script&gt;&amp;\u{0}"));
+            assert!(!svg.contains("<scr") && !svg.contains('\0'), "{svg}");
+        }
     }
 
     #[test]
-    fn long_runs_keep_the_highlighted_operations_and_omit_the_middle() {
-        let svg = Diagram::new(&events(2000, "op"), "", &[10, 1500]).to_string();
+    fn long_runs_keep_the_highlighted_operations_and_fold_the_others() {
+        let svg = draw(&events(2000, "op"), "", &Focus::Operations(&[10, 1500]));
         for part in [
             r#"<rect class="related""#,
             r#"<rect class="offending""#,
-            "events omitted",
+            "events are folded",
         ] {
             assert!(svg.contains(part), "{part}");
         }
-        assert!(svg.len() < 100_000, "{} bytes", svg.len());
+        assert_eq!(svg.matches(r#"class="message""#).count(), 2);
     }
 
     #[test]
     fn a_run_without_events_can_be_drawn() {
-        assert!(Diagram::new(&[], "", &[]).to_string().ends_with("</svg>\n"));
+        for focus in [
+            Focus::Operations(&[1]),
+            Focus::Fact(""),
+            Focus::Stall,
+            Focus::End,
+        ] {
+            assert!(draw(&[], "", &focus).ends_with("</svg>\n"));
+        }
     }
 }

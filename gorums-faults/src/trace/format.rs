@@ -67,7 +67,13 @@ impl Formats {
     }
 
     /// Decodes a gRPC message. Returns `None` for keepalives and other housekeeping of a node stream.
-    pub(super) fn decode(&self, bytes: &[u8], is_from_dialer: bool) -> Option<Message> {
+    /// The content is left empty unless `is_detailed`.
+    pub(super) fn decode(
+        &self,
+        bytes: &[u8],
+        is_from_dialer: bool,
+        is_detailed: bool,
+    ) -> Option<Message> {
         let envelope = Envelope::decode(bytes).unwrap_or_default();
         let has = |prefix| {
             envelope
@@ -80,16 +86,18 @@ impl Formats {
             None if has("gorums-cancel") => "cancel",
             None if has("gorums-") => return None,
             None => {
+                let content = is_detailed.then(|| truncate(show_bytes(bytes, MAX_NESTING)));
                 return Some(Message {
                     is_reply: !is_from_dialer,
                     method: "gRPC".to_owned(),
-                    name: "gRPC message".to_owned(),
-                    content: truncate(show_bytes(bytes, MAX_NESTING)),
+                    call: "gRPC message".to_owned(),
+                    content: content.unwrap_or_default(),
                 });
             }
         };
         let is_reply = is_from_dialer == (envelope.number & REVERSE_CALL != 0);
         let content = match &envelope.status {
+            _ if !is_detailed => String::new(),
             Some(status) if status.code != 0 => {
                 format!("{:?}: {:?}", Code::from(status.code), status.message)
             }
@@ -106,16 +114,11 @@ impl Formats {
                     .unwrap_or_else(|| show_hex(&envelope.payload))
             }
         };
-        // The high bits of the number are flags.
-        let name = format!(
-            "{}{method} #{}",
-            if is_reply { "reply to " } else { "" },
-            envelope.number as u32
-        );
         Some(Message {
             is_reply,
             method: method.to_owned(),
-            name,
+            // The high bits of the number are flags.
+            call: format!("{method} #{}", envelope.number as u32),
             content: truncate(content),
         })
     }
@@ -181,7 +184,7 @@ fn show_hex(bytes: &[u8]) -> String {
     )
 }
 
-fn truncate(text: String) -> String {
+pub(crate) fn truncate(text: String) -> String {
     match text.char_indices().nth(MAX_TEXT_CHARS) {
         Some((end, _)) => format!("{}...", &text[..end]),
         None => text,

@@ -1,7 +1,9 @@
 //! Records the events of a run, to print or draw them. Recording does not influence the run.
 
+mod causes;
 mod diagram;
 mod event;
+mod excerpt;
 mod format;
 mod tap;
 
@@ -11,8 +13,9 @@ use std::time::Duration;
 use crate::fault::Fault;
 
 pub(crate) use event::Event;
-pub(crate) use format::{Formats, show_changes};
-pub(crate) use tap::Tap;
+pub(crate) use excerpt::Focus;
+pub(crate) use format::{Formats, show_changes, truncate};
+pub(crate) use tap::{Scanned, Tap};
 
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Level {
@@ -31,9 +34,16 @@ pub(crate) struct Trace {
     events: RefCell<Vec<(Duration, Event)>>,
 }
 
-pub(crate) struct InjectedFault {
-    pub(crate) fault: Fault,
-    pub(crate) line: String,
+/// The views of a failed run.
+pub(crate) struct Explanation {
+    /// The number of faults before the failure.
+    pub(crate) faults: usize,
+    /// A line for each fault and each of the latest notes.
+    pub(crate) story: Vec<String>,
+    /// The lines of the trace, with the events that matter least folded.
+    pub(crate) excerpt: Vec<String>,
+    /// An SVG image of the excerpt.
+    pub(crate) diagram: String,
 }
 
 impl Trace {
@@ -48,6 +58,10 @@ impl Trace {
 
     pub(crate) fn set_time(&self, now: Duration) {
         self.now.set(now);
+    }
+
+    pub(crate) fn now(&self) -> Duration {
+        self.now.get()
     }
 
     /// Stops recording details, so that the teardown of a run is not part of its trace.
@@ -77,23 +91,39 @@ impl Trace {
         }
     }
 
-    pub(crate) fn faults(&self) -> Vec<InjectedFault> {
+    /// Records that the fault at `index` ends now.
+    pub(crate) fn end_fault(&self, index: usize) {
+        if let (_, Event::Fault { until, .. }) = &mut self.events.borrow_mut()[index] {
+            *until = Some(self.now.get());
+        }
+    }
+
+    pub(crate) fn faults(&self) -> Vec<Fault> {
         let events = self.events.borrow();
-        let faults = events
-            .iter()
-            .enumerate()
-            .filter_map(|(index, (_, event))| match *event {
-                Event::Fault { fault, .. } => Some(InjectedFault {
-                    fault,
-                    line: event::line(&events, index),
-                }),
-                _ => None,
-            });
+        let faults = events.iter().filter_map(|(_, event)| match event {
+            Event::Fault { fault, .. } => Some(*fault),
+            _ => None,
+        });
         faults.collect()
     }
 
-    /// Returns an SVG image. `highlighted` identifies operations, with the offending one last.
-    pub(crate) fn diagram(&self, title: &str, highlighted: &[u64]) -> String {
-        diagram::Diagram::new(&self.events.borrow(), title, highlighted).to_string()
+    /// Returns a line for each event.
+    pub(crate) fn text(&self) -> String {
+        let events = self.events.borrow();
+        (0..events.len())
+            .map(|index| event::line(&events, index) + "\n")
+            .collect()
+    }
+
+    pub(crate) fn explain(&self, title: &str, focus: &Focus<'_>) -> Explanation {
+        let events = self.events.borrow();
+        let excerpt = excerpt::Excerpt::new(&events, focus);
+        let is_fault = |(_, event): &&(_, Event)| matches!(event, Event::Fault { .. });
+        Explanation {
+            faults: excerpt.events.iter().filter(is_fault).count(),
+            story: excerpt.story(),
+            excerpt: excerpt.lines(),
+            diagram: diagram::Diagram::new(&excerpt, title).to_string(),
+        }
     }
 }

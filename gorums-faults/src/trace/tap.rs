@@ -19,6 +19,17 @@ pub(crate) struct Tap {
     streams: BTreeMap<usize, Vec<u8>>,
 }
 
+/// The contents of some bytes on a connection.
+#[derive(Default)]
+pub(crate) struct Scanned {
+    /// Whether the bytes complete a DATA frame.
+    pub(crate) has_data: bool,
+    /// The method of the last request or reply.
+    pub(crate) method: Option<String>,
+    /// The indices of the recorded `Send` events.
+    pub(crate) sends: Vec<usize>,
+}
+
 impl Tap {
     pub(crate) fn new(is_dialer: bool) -> Self {
         let offset = if is_dialer { CLIENT_PREFACE_BYTES } else { 0 };
@@ -30,31 +41,36 @@ impl Tap {
         }
     }
 
-    /// Scans the next bytes. Returns whether they complete a DATA frame, and the indices of the recorded `Send` events.
+    /// Scans the next bytes, and records the messages that they complete.
     pub(crate) fn scan(
         &mut self,
         bytes: &[u8],
         (from, to): (Host, Host),
         trace: &Trace,
-    ) -> (bool, Vec<usize>) {
+    ) -> Scanned {
         self.buffer.extend_from_slice(bytes);
-        let (mut has_data, mut sends) = (false, Vec::new());
+        let (mut scanned, is_detailed) = (Scanned::default(), trace.is_detailed());
         while let Some(frame) = self.buffer.get(self.offset..)
             && let Some((header, rest)) = frame.split_at_checked(FRAME_HEADER_BYTES)
             && let Some(payload) = rest.get(..big_endian(&header[..3]))
         {
             self.offset += FRAME_HEADER_BYTES + payload.len();
-            has_data |= header[3] == DATA_FRAME;
-            if header[3] != DATA_FRAME || !trace.is_detailed() {
+            if header[3] != DATA_FRAME {
                 continue;
             }
+            scanned.has_data = true;
             let stream = self.streams.entry(big_endian(&header[5..])).or_default();
             stream.extend_from_slice(payload);
             while let Some((prefix, rest)) = stream.split_at_checked(GRPC_PREFIX_BYTES)
                 && let Some(bytes) = rest.get(..big_endian(&prefix[1..]))
             {
-                if let Some(message) = trace.formats.decode(bytes, self.is_dialer) {
-                    sends.push(trace.record(Event::Send { from, to, message }));
+                if let Some(message) = trace.formats.decode(bytes, self.is_dialer, is_detailed) {
+                    scanned.method = Some(message.method.clone());
+                    if is_detailed {
+                        scanned
+                            .sends
+                            .push(trace.record(Event::Send { from, to, message }));
+                    }
                 }
                 stream.drain(..GRPC_PREFIX_BYTES + bytes.len());
             }
@@ -62,7 +78,7 @@ impl Tap {
         let consumed = self.offset.min(self.buffer.len());
         self.buffer.drain(..consumed);
         self.offset -= consumed;
-        (has_data, sends)
+        scanned
     }
 }
 

@@ -1,5 +1,8 @@
 //! Runs [`Clients`], records their operations and checks the history.
 
+mod progress;
+mod recovery;
+
 use std::cell::{Cell, OnceCell, RefCell};
 use std::convert::Infallible;
 use std::rc::Rc;
@@ -8,7 +11,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use futures::future::{LocalBoxFuture, try_join_all};
 use gorums_runtime::Manager;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::clients::{Client, Clients, DEFAULT_PAUSE, HistoryOf};
 use crate::history::Recorder;
@@ -19,11 +22,11 @@ use crate::seeds::Failure;
 use crate::timeline::{Bar, Timeline};
 use crate::trace::{Event, Trace};
 
+pub(crate) use progress::kind_of;
+pub(crate) use recovery::{KindCheck, NotRecovered, Outage, Recovery};
+
 /// How many operations are shown when an invariant fails.
 const SHOWN_OPERATIONS: usize = 8;
-
-/// How many random operations a client must complete after the faults, if it names no last operations.
-const RECOVERY_OPERATIONS: usize = 3;
 
 /// A client adds a pause for each such number of consecutive lost operations.
 const LOST_PER_EXTRA_PAUSE: u32 = 8;
@@ -33,8 +36,8 @@ const MAX_EXTRA_PAUSES: u32 = 3;
 pub(crate) struct Environment<'a> {
     pub(crate) seed: u64,
     pub(crate) managers: Vec<Manager>,
-    /// Completes when all faults have healed, with the time that the system then has to recover.
-    pub(crate) faults: LocalBoxFuture<'a, Result<Duration, Failure>>,
+    /// Completes at the end of the fault phase.
+    pub(crate) faults: LocalBoxFuture<'a, Result<Recovery, Failure>>,
     pub(crate) pacer: Option<Rc<Pacer>>,
     pub(crate) idle_clients: &'a [u32],
 }
@@ -44,18 +47,6 @@ pub(crate) struct Environment<'a> {
 pub(crate) struct InvariantFailed {
     reason: Failure,
     pub(crate) timeline: Timeline,
-}
-
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "the system did not recover: {waited:?} after all faults healed, it had still not served {clients}\n\
-     {returned} of {invoked} operations returned in this run. If the system is only slow, raise the recovery time."
-)]
-pub(crate) struct NotRecovered {
-    waited: Duration,
-    clients: String,
-    returned: usize,
-    invoked: usize,
 }
 
 struct Session<C> {
@@ -73,10 +64,13 @@ pub(crate) struct Workload<'a, C: Client> {
     /// The time since the start for each logical time of the history.
     times: RefCell<Vec<Duration>>,
     last_number: Cell<u64>,
+    kind_check: KindCheck,
+    /// The history of a run that has passed, and continues only for [`KindCheck::Warn`].
+    passed: OnceCell<HistoryOf<C>>,
 }
 
 impl<'a, C: Client> Workload<'a, C> {
-    pub(crate) fn new(clients: &'a Clients<C>, trace: &'a Trace) -> Self {
+    pub(crate) fn new(clients: &'a Clients<C>, trace: &'a Trace, kind_check: KindCheck) -> Self {
         Self {
             clients,
             trace,
@@ -84,6 +78,12 @@ impl<'a, C: Client> Workload<'a, C> {
             start: OnceCell::new(),
             times: RefCell::default(),
             last_number: Cell::new(0),
+            kind_check: if clients.names_kinds() {
+                KindCheck::Require
+            } else {
+                kind_check
+            },
+            passed: OnceCell::new(),
         }
     }
 
@@ -112,30 +112,18 @@ impl<'a, C: Client> Workload<'a, C> {
         if !self.clients.checks_recovery {
             return Ok(());
         }
-        let recovering = try_join_all(sessions.iter_mut().map(|session| self.recover(session)));
-        if let Ok(result) = timeout(recovery, recovering).await {
-            return result.map(drop);
-        }
-        let waiting = sessions.iter().filter(|session| !session.has_recovered);
-        let waiting: Vec<_> = waiting
-            .map(|session| Host::Client(session.number))
-            .collect();
-        let history = self.recorder.history();
-        Err(Box::new(NotRecovered {
-            waited: recovery,
-            clients: Host::list(&waiting),
-            returned: history
-                .entries()
-                .iter()
-                .filter(|entry| entry.returned.is_some())
-                .count(),
-            invoked: history.entries().len(),
-        }))
+        self.check_recovery(&mut sessions, recovery).await
+    }
+
+    /// Returns whether the run has passed, so that a later failure is only a [warning](KindCheck::Warn).
+    pub(crate) fn has_passed(&self) -> bool {
+        self.passed.get().is_some()
     }
 
     /// Checks the history against the models, and combines that with the result of the run.
     pub(crate) fn check(&self, run: Result<(), Failure>) -> Result<HistoryOf<C>, Failure> {
-        let history = self.recorder.history();
+        let passed = self.passed.get().cloned();
+        let history = passed.unwrap_or_else(|| self.recorder.history());
         let check = || {
             self.clients
                 .models
@@ -176,7 +164,7 @@ impl<'a, C: Client> Workload<'a, C> {
             for _ in 0..=(lost / LOST_PER_EXTRA_PAUSE).min(MAX_EXTRA_PAUSES) {
                 let now = self.elapsed();
                 match (self.clients.max_pause, pacer) {
-                    (None, Some(pacer)) => pacer.pause(now, &mut session.rng).await,
+                    (None, Some(pacer)) => pacer.pause(session.number, now, &mut session.rng).await,
                     (max, _) => {
                         sleep(max.unwrap_or(DEFAULT_PAUSE).mul_f64(session.rng.f64())).await
                     }
@@ -196,30 +184,6 @@ impl<'a, C: Client> Workload<'a, C> {
         }
     }
 
-    async fn recover(&self, session: &mut Session<C>) -> Result<(), Failure> {
-        let last = session.client.last();
-        let required = if last.is_empty() {
-            RECOVERY_OPERATIONS
-        } else {
-            last.len()
-        };
-        for index in 0..required {
-            for attempt in 1.. {
-                let operation = last
-                    .get(index)
-                    .cloned()
-                    .unwrap_or_else(|| self.next_operation(session));
-                if self.perform(session, &operation).await? {
-                    break;
-                }
-                // A random, growing pause keeps competing clients from blocking each other forever.
-                sleep((DEFAULT_PAUSE * attempt.min(10)).mul_f64(session.rng.f64())).await;
-            }
-        }
-        session.has_recovered = true;
-        Ok(())
-    }
-
     fn next_operation(&self, session: &mut Session<C>) -> C::Operation {
         self.last_number.set(self.last_number.get() + 1);
         session
@@ -233,7 +197,7 @@ impl<'a, C: Client> Workload<'a, C> {
         session: &mut Session<C>,
         operation: &C::Operation,
     ) -> Result<bool, Failure> {
-        let (host, show) = (Host::Client(session.number), &self.clients.show);
+        let host = Host::Client(session.number);
         let pending = self
             .recorder
             .invoke(session.number.into(), operation.clone());
@@ -241,13 +205,14 @@ impl<'a, C: Client> Workload<'a, C> {
         self.trace.detail(|| Event::Invoke {
             host,
             invoked,
-            text: show(operation, None),
+            text: self.clients.describe(operation, None),
         });
         let outcome = session.client.perform(operation).await;
         self.trace.detail(|| Event::Return {
             host,
+            invoked,
             is_lost: outcome.is_none(),
-            text: show(operation, outcome.as_ref()),
+            text: self.clients.describe(operation, outcome.as_ref()),
         });
         let Some(outcome) = outcome else {
             pending.lost();
@@ -255,6 +220,9 @@ impl<'a, C: Client> Workload<'a, C> {
         };
         pending.returned(outcome);
         self.record_time();
+        if self.has_passed() {
+            return Ok(true);
+        }
         self.recorder.with_history(|history| {
             let result = self
                 .clients
@@ -291,7 +259,11 @@ impl<'a, C: Client> Workload<'a, C> {
         let recent = &entries[entries.len().saturating_sub(SHOWN_OPERATIONS)..];
         let mut bars: Vec<_> = recent
             .iter()
-            .map(|entry| Bar::new(entry, &*self.clients.show))
+            .map(|entry| {
+                Bar::new(entry, |operation, outcome| {
+                    self.clients.describe(operation, outcome)
+                })
+            })
             .collect();
         if let Some(last) = bars.last_mut() {
             last.blame("the invariant failed here");

@@ -227,7 +227,7 @@ pub(crate) fn simulation_with_retries(bug: Option<Bug>, retries: bool) -> Simula
 
 #[test]
 fn correct_protocol_holds() {
-    Simulation::seeds(0..20, |_| simulation(None));
+    Simulation::seeds(0..20, |_| simulation(None).tolerates(1));
 }
 
 #[test]

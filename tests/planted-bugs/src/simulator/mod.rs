@@ -1,7 +1,9 @@
 //! The simulator's own guarantees.
 
+mod facts;
 mod output;
 mod processes;
+mod progress;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,23 +1,24 @@
 //! Summaries, reports, traces and diagrams.
 
 use std::process::{self, Command};
-use std::{env, fs, thread};
+use std::{env, fs, panic, thread};
 
-use gorums_faults::Simulation;
+use gorums_faults::{Fault, Simulation};
 use gorums_runtime::tonic::Status;
 
 use super::{assert_contains, one_client, with_failing_handlers, with_start_hook};
 use crate::abd::{self, Bug};
+use crate::paxos;
 use crate::proto::abd_gorums::methods::Store;
 
-struct Output {
-    passed: bool,
-    text: String,
-    diagram: String,
+pub(super) struct Output {
+    pub(super) passed: bool,
+    pub(super) text: String,
+    pub(super) diagram: String,
 }
 
 /// Runs `body` in a child process with these environment variables, by running the current test again.
-fn output_of(variables: &[(&str, &str)], body: fn()) -> Output {
+pub(super) fn output_of(variables: &[(&str, &str)], body: fn()) -> Output {
     if env::var_os("IS_CHILD").is_some() {
         body();
         process::exit(0);
@@ -145,6 +146,66 @@ fn a_panic_in_a_task_is_shrunk_to_one_crash() {
         ],
     );
     assert_contains(&output.diagram, &["&lt;recovery&gt;", "<rect class=\"down"]);
+}
+
+#[test]
+fn panics_are_seen_after_the_test_has_replaced_the_hook() {
+    let output = output_of(&[], || {
+        let panics = |installs_hook| {
+            let simulation = with_start_hook(move |_, _| {
+                if installs_hook {
+                    panic::set_hook(Box::new(|_| {}));
+                }
+                tokio::spawn(async { panic!("oops") });
+            });
+            println!("seen: {}", simulation.run(0).is_err());
+        };
+        panics(false);
+        let kept = panic::take_hook();
+        panics(false);
+        panic::set_hook(kept);
+        panic::set_hook(Box::new(|_| println!("the test's hook runs")));
+        panics(false);
+        panics(true);
+    });
+    assert_eq!(
+        output.text.matches("seen: true").count(),
+        4,
+        "{}",
+        output.text
+    );
+    assert_contains(&output.text, &["the test's hook runs"]);
+}
+
+#[test]
+fn a_disk_error_ends_with_a_restart_in_the_report() {
+    let output = output_of(&[], || {
+        Simulation::seeds(0..100, |_| {
+            let simulation = with_start_hook(|_, disk| assert!(disk.load().is_empty(), "\x1b[2J"));
+            simulation.without(Fault::Crash).disk_errors()
+        });
+    });
+    assert_contains(
+        &output.text,
+        &[
+            "fail the commits of replica",
+            ", then restart it",
+            r"\u{1b}[2J",
+        ],
+    );
+    assert!(!output.text.contains('\x1b'));
+    assert_contains(&output.diagram, &["class=\"restart"]);
+}
+
+#[test]
+fn operations_name_their_key() {
+    let output = output_of(&[("SEED", "0")], || {
+        Simulation::seeds(0..1, |_| paxos::simulation(None))
+    });
+    assert_contains(
+        &output.text,
+        &["invokes Command { instance: 0, value: Some(1) } on key 0"],
+    );
 }
 
 #[test]

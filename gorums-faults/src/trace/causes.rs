@@ -1,0 +1,80 @@
+//! The direct causes of the events in a trace.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use super::event::Event;
+use crate::disk::DiskEvent;
+use crate::host::Host;
+
+/// A millisecond at a host. The events in it belong to one step, so the trace cannot tell which of them caused which.
+pub(super) type Step = (Duration, Host);
+
+/// The links between the events of a trace, by their indices.
+pub(super) struct Causes {
+    /// The send of each arrival, the start of each finished commit, the request's arrival for each reply, and the
+    /// invocation of each return.
+    origins: Vec<Option<usize>>,
+    /// The arrival of each send.
+    arrivals: BTreeMap<usize, usize>,
+    steps: BTreeMap<Step, Vec<usize>>,
+}
+
+impl Causes {
+    pub(super) fn new(events: &[(Duration, Event)]) -> Self {
+        let (mut origins, mut arrivals) = (Vec::new(), BTreeMap::new());
+        let mut steps = BTreeMap::<_, Vec<_>>::new();
+        let mut commits = BTreeMap::<_, VecDeque<_>>::new();
+        let (mut requests, mut invocations) = (BTreeMap::new(), BTreeMap::new());
+        for (index, (time, event)) in events.iter().enumerate() {
+            if let Some(host) = event.host() {
+                steps.entry((*time, host)).or_default().push(index);
+            }
+            origins.push(match event {
+                Event::Invoke { invoked, .. } => invocations.insert(invoked, index),
+                Event::Return { invoked, .. } => invocations.get(invoked).copied(),
+                Event::Send { from, to, message } if message.is_reply => {
+                    requests.get(&(to, from, &message.call)).copied()
+                }
+                Event::Arrive { send, .. } => {
+                    arrivals.insert(*send, index);
+                    if let Event::Send { from, to, message } = &events[*send].1
+                        && !message.is_reply
+                    {
+                        requests.insert((from, to, &message.call), index);
+                    }
+                    Some(*send)
+                }
+                Event::Commit { host, stage, .. } => {
+                    let pending = commits.entry(host).or_default();
+                    if *stage == DiskEvent::Started {
+                        pending.push_back(index);
+                        None
+                    } else {
+                        pending.pop_front()
+                    }
+                }
+                _ => None,
+            });
+        }
+        Self {
+            origins,
+            arrivals,
+            steps,
+        }
+    }
+
+    /// Returns the event that started what the event at `index` completes.
+    pub(super) fn origin(&self, index: usize) -> Option<usize> {
+        self.origins[index]
+    }
+
+    /// Returns the arrival of a message, unless it was lost.
+    pub(super) fn arrival(&self, send: usize) -> Option<usize> {
+        self.arrivals.get(&send).copied()
+    }
+
+    pub(super) fn events_in(&self, step: Step) -> &[usize] {
+        self.steps.get(&step).map_or(&[], Vec::as_slice)
+    }
+}

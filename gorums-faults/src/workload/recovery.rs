@@ -1,0 +1,193 @@
+//! Checks that the system makes progress after the faults.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use fastrand::Rng;
+use futures::future::{LocalBoxFuture, try_join_all};
+use tokio::time::{sleep, timeout};
+
+use super::progress::Progress;
+use super::{Session, Workload};
+use crate::clients::{Client, DEFAULT_PAUSE};
+use crate::host::Host;
+use crate::seeds::Failure;
+
+/// How many random operations a client must complete after the faults, if it names no last operations.
+const RECOVERY_OPERATIONS: usize = 3;
+
+/// The conditions after the fault phase.
+pub(crate) struct Recovery {
+    /// The time that the system has for each check of its progress.
+    pub(crate) limit: Duration,
+    pub(crate) outage: Option<Outage>,
+}
+
+/// Replicas that stay down although all other faults have healed.
+pub(crate) struct Outage {
+    pub(crate) replicas: Vec<Host>,
+    /// Brings them back when it is awaited.
+    pub(crate) end: LocalBoxFuture<'static, ()>,
+}
+
+/// What to do about the progress of each kind of operation, unless the clients [name their kinds](crate::Clients::kinds).
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum KindCheck {
+    Skip,
+    /// Checks it after the verdict on the run. A correct protocol may have a kind that never returns, and a test
+    /// must say that it has none before that can fail it.
+    Warn,
+    Require,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the system did not recover: {waited:?} after {healed}, {symptom}\n\
+     {returned} of {invoked} operations returned in this run. If the system is only slow, raise the recovery time."
+)]
+pub(crate) struct NotRecovered {
+    waited: Duration,
+    healed: String,
+    symptom: String,
+    returned: usize,
+    invoked: usize,
+}
+
+impl<C: Client> Workload<'_, C> {
+    /// Checks the progress during the outage, if there is one, and then with all replicas.
+    pub(super) async fn check_recovery(
+        &self,
+        sessions: &mut [Session<C>],
+        recovery: Recovery,
+    ) -> Result<(), Failure> {
+        if let Some(Outage { replicas, end }) = recovery.outage {
+            let healed = format!(
+                "all faults healed but the loss of {}",
+                Host::list(&replicas)
+            );
+            self.check_progress(sessions, recovery.limit, &healed)
+                .await?;
+            end.await;
+        }
+        self.check_progress(sessions, recovery.limit, "all faults healed")
+            .await
+    }
+
+    /// Requires the system to serve every client, and then every kind of operation.
+    async fn check_progress(
+        &self,
+        sessions: &mut [Session<C>],
+        limit: Duration,
+        healed: &str,
+    ) -> Result<(), Failure> {
+        let not_recovered = |symptom| {
+            self.recorder.with_history(|history| {
+                let entries = history.entries();
+                Failure::from(NotRecovered {
+                    waited: limit,
+                    healed: healed.to_owned(),
+                    symptom,
+                    returned: entries.iter().filter(|it| it.returned.is_some()).count(),
+                    invoked: entries.len(),
+                })
+            })
+        };
+        let first = self.recorder.with_history(|it| it.entries().len());
+        let recovering = try_join_all(sessions.iter_mut().map(|session| self.recover(session)));
+        let Ok(result) = timeout(limit, recovering).await else {
+            let waiting = sessions.iter().filter(|session| !session.has_recovered);
+            let waiting: Vec<_> = waiting.map(|it| Host::Client(it.number)).collect();
+            return Err(not_recovered(format!(
+                "it had still not served {}",
+                Host::list(&waiting)
+            )));
+        };
+        result?;
+        match self.kind_check {
+            KindCheck::Skip => return Ok(()),
+            KindCheck::Warn => drop(self.passed.set(self.recorder.history())),
+            KindCheck::Require => {}
+        }
+
+        let progress = RefCell::new(self.progress_since(first));
+        let halfway = self.elapsed() + limit / 2;
+        let trying = sessions
+            .iter_mut()
+            .map(|it| self.try_all_kinds(it, &progress));
+        if let Ok(result) = timeout(limit, try_join_all(trying)).await {
+            return result.map(drop);
+        }
+        let stalled = progress.borrow().stalled(halfway).join("` or `");
+        if stalled.is_empty() {
+            return Ok(());
+        }
+        Err(not_recovered(format!("no `{stalled}` had returned")))
+    }
+
+    /// Returns the kinds in the history. Only the operations from the index `first` on count as progress.
+    fn progress_since(&self, first: usize) -> Progress {
+        let mut progress = Progress::default();
+        self.recorder.with_history(|history| {
+            for (index, entry) in history.entries().iter().enumerate() {
+                if let Some(kind) = self.clients.kind(&entry.operation) {
+                    progress.expect(kind, index >= first && entry.returned.is_some());
+                }
+            }
+        });
+        progress
+    }
+
+    async fn recover(&self, session: &mut Session<C>) -> Result<(), Failure> {
+        session.has_recovered = false;
+        let last = session.client.last();
+        let required = if last.is_empty() {
+            RECOVERY_OPERATIONS
+        } else {
+            last.len()
+        };
+        for index in 0..required {
+            for attempt in 1.. {
+                let operation = last
+                    .get(index)
+                    .cloned()
+                    .unwrap_or_else(|| self.next_operation(session));
+                if self.perform(session, &operation).await? {
+                    break;
+                }
+                back_off(attempt, &mut session.rng).await;
+            }
+        }
+        session.has_recovered = true;
+        Ok(())
+    }
+
+    /// Performs random operations until each kind has returned at some client.
+    async fn try_all_kinds(
+        &self,
+        session: &mut Session<C>,
+        progress: &RefCell<Progress>,
+    ) -> Result<(), Failure> {
+        let mut attempt = 0;
+        while !progress.borrow().is_complete() {
+            let operation = self.next_operation(session);
+            let kind = self.clients.kind(&operation);
+            progress
+                .borrow_mut()
+                .invoke(session.number, kind, self.elapsed());
+            let has_returned = self.perform(session, &operation).await?;
+            progress
+                .borrow_mut()
+                .finish(session.number, has_returned, self.elapsed());
+            if !has_returned || progress.borrow().has_searched() {
+                attempt += 1;
+                back_off(attempt, &mut session.rng).await;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Sleeps for a random, growing time, which keeps competing clients from blocking each other forever.
+async fn back_off(attempt: u32, rng: &mut Rng) {
+    sleep((DEFAULT_PAUSE * attempt.min(10)).mul_f64(rng.f64())).await;
+}

@@ -1,0 +1,185 @@
+//! Systems that return no wrong result, but do not make progress.
+
+use std::time::Duration;
+
+use gorums_faults::models::registers::{Operation, Outcome, Registers};
+use gorums_faults::{Client, Clients, Disk, Fault, Rng, Simulation, seeds};
+use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
+use gorums_runtime::tonic::Status;
+use gorums_runtime::{Server, System};
+
+use super::assert_contains;
+use super::output::output_of;
+use crate::abd::{Replica, User};
+use crate::proto::Empty;
+use crate::proto::abd_gorums::AbdConfiguration;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Defect {
+    WritesFail,
+    WritesHang,
+    /// Only replicas that have never restarted let a write start.
+    WritesStopAfterARestart,
+    NeedsAllReplicas,
+}
+
+/// A client of the register that asks all replicas for the time before a write.
+struct Asking {
+    user: User,
+    replicas: AbdConfiguration,
+    defect: Option<Defect>,
+    has_last: bool,
+}
+
+impl Client for Asking {
+    type Operation = Operation<(), u64>;
+    type Outcome = Outcome<u64>;
+
+    fn next(&mut self, number: u64, rng: &mut Rng) -> Self::Operation {
+        self.user.next(number, rng)
+    }
+
+    async fn perform(&mut self, operation: &Self::Operation) -> Option<Self::Outcome> {
+        if let Operation::Write(..) = operation {
+            let call = self.replicas.time(Empty {});
+            let call = call.with_timeout(Duration::from_millis(300));
+            match self.defect {
+                Some(Defect::WritesHang) => std::future::pending().await,
+                Some(Defect::NeedsAllReplicas) => call.threshold(3).await.ok()?,
+                _ => call.majority().await.ok()?,
+            };
+        }
+        self.user.perform(operation).await
+    }
+
+    fn last(&mut self) -> Vec<Self::Operation> {
+        Vec::from_iter(self.has_last.then_some(Operation::Read(())))
+    }
+}
+
+struct RefusesTime(bool);
+
+impl ServerInterceptor for RefusesTime {
+    async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
+        if self.0 && call.method().is_some_and(|it| it.path().ends_with("Time")) {
+            return Err(Status::unavailable("broken"));
+        }
+        next.run(call).await
+    }
+}
+
+fn clients(defect: Option<Defect>, has_last: bool) -> Clients<Asking> {
+    let client = move |manager| Asking {
+        user: User::new(&manager, None),
+        replicas: AbdConfiguration::new(manager.configuration()),
+        defect,
+        has_last,
+    };
+    Clients::new(2, client).model(Registers::new(0))
+}
+
+fn simulation_of(defect: Option<Defect>, clients: Clients<Asking>) -> Simulation<Asking> {
+    let replica = move |_: &System, disk: Disk| {
+        let refuses = match defect {
+            Some(Defect::WritesStopAfterARestart) => !disk.load().is_empty(),
+            _ => defect == Some(Defect::WritesFail),
+        };
+        Server::new(Replica::start(disk, None)).intercept(RefusesTime(refuses))
+    };
+    Simulation::new(3, replica, clients)
+        .time_scale(Duration::from_millis(100))
+        .unrest(Duration::from_secs(1))
+}
+
+fn simulation(defect: Defect, has_last: bool) -> Simulation<Asking> {
+    simulation_of(Some(defect), clients(Some(defect), has_last))
+}
+
+fn first_failure(simulation: impl Fn() -> Simulation<Asking> + Sync) -> String {
+    let run = |seed| simulation().run(seed).map(drop);
+    run(seeds::one_fails(0..40, run)).unwrap_err().to_string()
+}
+
+#[test]
+fn a_kind_of_operation_that_never_returns_fails_the_run() {
+    for (defect, has_last) in [
+        (Defect::WritesFail, false),
+        (Defect::WritesFail, true),
+        (Defect::WritesHang, true),
+        (Defect::WritesStopAfterARestart, true),
+    ] {
+        let failure = first_failure(|| simulation(defect, has_last).tolerates(0));
+        assert_contains(
+            &failure,
+            &["after all faults healed, no `Write` had returned"],
+        );
+    }
+}
+
+#[test]
+fn a_system_that_needs_all_replicas_tolerates_no_failure() {
+    let simulation = || simulation(Defect::NeedsAllReplicas, true);
+    for fault in [Fault::Crash, Fault::Partition] {
+        let failure = first_failure(|| simulation().without(fault).tolerates(1));
+        assert_contains(&failure, &["but the loss of replica ", "no `Write`"]);
+    }
+    Simulation::seeds(0..4, |_| simulation().tolerates(0));
+}
+
+#[test]
+fn a_majority_protocol_tolerates_only_a_minority() {
+    let simulation = |failures| simulation_of(None, clients(None, true)).tolerates(failures);
+    Simulation::seeds(0..4, |_| simulation(1));
+    assert_contains(
+        &first_failure(|| simulation(2)),
+        &["still not served client 1, client 2"],
+    );
+    assert_contains(
+        &first_failure(|| simulation(3)),
+        &["cannot tolerate 3 failures"],
+    );
+}
+
+#[test]
+fn named_kinds_must_return_unless_they_are_exempt() {
+    let simulation = |write: Option<&'static str>| {
+        let defect = Some(Defect::WritesFail);
+        let clients = clients(defect, true).kinds(move |operation| match operation {
+            Operation::Write(..) => write,
+            _ => Some("get"),
+        });
+        simulation_of(defect, clients)
+    };
+    assert_contains(&first_failure(|| simulation(Some("put"))), &["no `put`"]);
+    Simulation::seeds(0..4, |_| simulation(None).tolerates(1));
+}
+
+#[test]
+fn a_test_that_states_nothing_passes_with_a_warning() {
+    let output = output_of(&[], || {
+        Simulation::seeds(0..1, |_| simulation(Defect::WritesFail, false));
+        Simulation::seeds(0..10, |_| simulation(Defect::WritesStopAfterARestart, true));
+        let defect = Some(Defect::WritesFail);
+        Simulation::seeds(0..2, |_| {
+            simulation_of(defect, clients(defect, true).without_recovery())
+        });
+    });
+    assert!(
+        output.passed && !output.text.contains("hold"),
+        "{}",
+        output.text
+    );
+    for part in [
+        "warning: ",
+        "no `Write`",
+        "ran, but some operations made no progress",
+        "with replicas down was not checked",
+    ] {
+        assert_eq!(
+            output.text.matches(part).count(),
+            3,
+            "{part:?} in {}",
+            output.text
+        );
+    }
+}
