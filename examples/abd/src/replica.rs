@@ -5,9 +5,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use futures::FutureExt;
 use futures::future::Shared;
-use gorums_runtime::Context;
 use gorums_runtime::prost::{DecodeError, Message};
 use gorums_runtime::tonic::Status;
+use gorums_runtime::{Context, facts};
 use harness::disk::{Batch, Disk, DiskError, Durable};
 
 use crate::flaw::Flaw;
@@ -80,6 +80,8 @@ impl Replica {
     /// Stores the request's value unless the replica has a greater tag. Returns the resulting state.
     fn keep(&self, request: StoreRequest) -> Register {
         let stored = request.stored.unwrap_or_default();
+        // Tags order the writes only if no two writes share one.
+        facts::agree("value", (&request.key, stored.order()), &stored.value);
         let mut registers = self.lock();
         let register = registers.entry(request.key.clone());
         let register = register.or_insert_with(|| self.empty.clone());

@@ -1,5 +1,7 @@
 //! Phase 2, Paxos-Accept: a majority accepts commands with their final attributes (figure 2 of the paper).
 
+use gorums_runtime::facts;
+
 use crate::proposal::Proposal;
 use crate::record::{Status, Write};
 use crate::replica::{Refusal, Replica};
@@ -16,6 +18,11 @@ impl Replica {
             ballot,
             value,
         } = message;
+        facts::agree(
+            "proposal",
+            format_args!("{instance} in ballot {ballot}"),
+            &value,
+        );
         self.may_vote(instance, ballot)?;
         Ok(self.vote(instance, ballot, Status::Accepted, value))
     }

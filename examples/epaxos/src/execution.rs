@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use gorums_runtime::NodeId;
+use gorums_runtime::{NodeId, facts};
 
 use crate::command::interfere;
 use crate::components::Components;
@@ -64,6 +64,7 @@ impl Execution {
 
     /// Records a durable commit and executes every instance that it unblocks.
     pub fn commit(&mut self, instance: InstanceId, value: Value) -> Progress {
+        facts::agree("committed", format_args!("{instance}"), &value);
         let mut progress = Progress::default();
         if self.is_committed(instance) {
             return progress;
@@ -144,10 +145,12 @@ impl Execution {
         }
         for instance in component {
             if let Some(value) = self.committed.remove(&instance) {
-                let outcomes = value
-                    .commands
-                    .iter()
-                    .map(|command| self.map.execute(command));
+                let outcomes = (0..).zip(&*value.commands).map(|(place, command)| {
+                    // This holds only if all replicas execute interfering commands in the same order.
+                    let before = self.map.get(&command.key);
+                    facts::agree("before", format_args!("{instance} #{place}"), before);
+                    self.map.execute(command)
+                });
                 progress.executed.push((instance, outcomes.collect()));
                 let executed = self.executed.entry(instance.replica).or_default();
                 executed.insert(instance.number);

@@ -35,11 +35,14 @@ pub enum Outcome {
 }
 
 impl Map {
+    pub(crate) fn get(&self, key: &str) -> Option<&str> {
+        self.keys.get(key)?.value.as_deref()
+    }
+
     /// Executes a command, unless it is a duplicate.
     pub fn execute(&mut self, command: &Command) -> Outcome {
         if let Operation::Get = command.operation {
-            let entry = self.keys.get(&command.key);
-            return Outcome::Value(entry.and_then(|entry| entry.value.clone()));
+            return Outcome::Value(self.get(&command.key).map(str::to_owned));
         }
         let entry = self.keys.entry(command.key.clone()).or_default();
         match entry.last.get(&command.client) {

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use gorums_runtime::NodeId;
+use gorums_runtime::{NodeId, facts};
 use tokio::time::sleep;
 
 use crate::attributes::Attributes;
@@ -58,6 +58,10 @@ impl Node {
             (prepare, self.write(write))
         };
         durable.await?;
+        facts::note(format_args!(
+            "recovers {instance} in ballot {}",
+            prepare.ballot
+        ));
         let (quorums, flaw) = (self.quorums.clone(), self.flaw);
         let call = self.members.prepare(prepare.into()).with_timeout(TIMEOUT);
         let recovery = call.quorum(move |replies| {

@@ -3,9 +3,11 @@
 //! | Used by | Modules |
 //! |---|---|
 //! | programs | `program`, [`cluster`], [`member`], `serve`, [`peer`], [`prompt`] |
-//! | tests | `workload`, `processes`, `keeping`, `run` |
+//! | tests | `workload`, `flaws`, `processes`, `keeping`, `run` |
 
 pub mod cluster;
+#[cfg(feature = "testing")]
+pub mod flaws;
 #[cfg(all(feature = "testing", unix))]
 pub mod keeping;
 pub mod member;

@@ -97,6 +97,7 @@ fn simulation() -> Simulation<impl Client> {
         router
     };
     Simulation::new(3, replica, Workload::default().clients(Registers::new))
+        .tolerates(1)
         .time_scale(Duration::from_millis(config().election_timeout_max))
 }
 

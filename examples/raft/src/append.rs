@@ -1,6 +1,6 @@
 //! AppendEntries at a follower (section 5.3).
 
-use gorums_runtime::NodeId;
+use gorums_runtime::{NodeId, facts};
 
 use crate::log::EntryId;
 use crate::output::Write;
@@ -60,6 +60,7 @@ impl Raft {
         }
         let last = self.log.last().index;
         if entry.index <= last {
+            facts::note(format_args!("discards entries {} to {last}", entry.index));
             self.log.truncate(entry.index);
             for index in entry.index + 1..=last {
                 self.write(Write::Remove(index));

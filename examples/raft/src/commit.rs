@@ -1,11 +1,14 @@
 //! Committing and applying entries (sections 5.3 and 5.4.2).
 
-use gorums_runtime::NodeId;
+use gorums_runtime::{NodeId, facts};
 
 use crate::flaw::Flaw;
 use crate::proto::client_response::Outcome;
 use crate::raft::{Raft, Role};
 use crate::state_machine::Applied;
+
+/// The distance between the indices at which a simulation compares the state machines, which may be large.
+const COMPARISON_INTERVAL: u64 = 16;
 
 impl Raft {
     /// Records that a member's log is durable and matches the leader's up to `index`. Commits up to the highest entry
@@ -28,6 +31,15 @@ impl Raft {
             && let Some(entry) = self.log.get(self.commit_index + 1)
         {
             let applied = self.machine.apply(entry);
+            // The State Machine Safety property (figure 3).
+            facts::agree(
+                "committed",
+                entry.index,
+                format_args!("term {}", entry.term),
+            );
+            if entry.index.is_multiple_of(COMPARISON_INTERVAL) {
+                facts::agree("state", entry.index, &self.machine);
+            }
             self.commit_index += 1;
             self.answer_proposal(applied);
         }

@@ -1,7 +1,7 @@
 //! Leader election (section 5.2), with pre-vote (dissertation, section 9.6).
 
-use gorums_runtime::NodeId;
 use gorums_runtime::quorum::{Quorums, Verdict, Votes};
+use gorums_runtime::{NodeId, facts};
 
 use crate::flaw::Flaw;
 use crate::log::EntryId;
@@ -97,6 +97,14 @@ impl Raft {
 
     /// Handles the reply to the vote request `asked`.
     pub fn on_vote(&mut self, from: NodeId, asked: RequestVoteRequest, reply: RequestVoteResponse) {
+        if reply.vote_granted && !asked.pre_vote {
+            // The voter itself cannot state this, because a crash may undo its vote until it replies.
+            facts::agree(
+                "vote",
+                format_args!("{from} in term {}", asked.term),
+                self.id.get(),
+            );
+        }
         if reply.term > self.term {
             return self.become_follower(reply.term, None);
         }

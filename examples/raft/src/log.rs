@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use gorums_runtime::facts;
+
 use crate::configuration::Members;
 use crate::proto::entry::Payload;
 use crate::proto::{Entry, LogStart};
@@ -90,6 +92,12 @@ impl Log {
 
     /// Appends the entry that follows the last one.
     pub fn append(&mut self, entry: Entry) {
+        // The Log Matching property (figure 3).
+        facts::agree(
+            "entry",
+            format_args!("{} of term {}", entry.index, entry.term),
+            format_args!("after term {}: {:?}", self.last().term, entry.payload),
+        );
         let known = self.configuration().0;
         if let Some(Payload::Configuration(configuration)) = &entry.payload
             && entry.index > known

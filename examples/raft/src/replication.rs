@@ -1,7 +1,7 @@
 //! Log replication by the leader (section 5.3), pipelined (dissertation, section 10.2.1).
 
-use gorums_runtime::NodeId;
 use gorums_runtime::prost::Message as _;
+use gorums_runtime::{NodeId, facts};
 
 use crate::leader::Leader;
 use crate::log::EntryId;
@@ -15,6 +15,12 @@ impl Raft {
     /// Starts the term with a no-op entry, which commits the entries left from earlier terms (section 8).
     pub(crate) fn become_leader(&mut self) {
         let first_index = self.log.last().index + 1;
+        facts::note(format_args!(
+            "leads term {} from entry {first_index}",
+            self.term
+        ));
+        // The Election Safety property (figure 3).
+        facts::agree("leader", self.term, self.id.get());
         let quorums = self.members().quorums_with(self.flaw);
         self.leader = Some(self.id);
         self.elapsed = 0;
@@ -45,6 +51,7 @@ impl Raft {
         let changes_members = matches!(entry.payload, Some(Payload::Configuration(_)));
         self.log.append(entry);
         if changes_members {
+            facts::note(format_args!("changes members in entry {index}"));
             self.members_changed(index);
         }
         for peer in self.peers() {

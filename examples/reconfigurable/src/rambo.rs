@@ -11,7 +11,7 @@
 //! Deviations: messages are quorum calls instead of gossip, the client that reconfigures also upgrades, and it is the proposer of
 //! the consensus, which is single-decree Paxos.
 
-use gorums_runtime::AggregateCall;
+use gorums_runtime::{AggregateCall, facts};
 
 use crate::access::Access;
 use crate::flaw::Flaw;
@@ -144,7 +144,10 @@ impl<A: Access> Rambo<A> {
                 return Ok(None);
             }
             match refused(&accepted, ballot) {
-                None => return Ok(Some(value)),
+                None => {
+                    facts::agree("successor", this, &value);
+                    return Ok(Some(value));
+                }
                 Some(higher) => round = higher,
             }
             self.0.access().pause().await;

@@ -4,6 +4,7 @@
 
 use std::collections::HashMap;
 
+use gorums_runtime::facts;
 use gorums_runtime::prost::{DecodeError, Message};
 
 use crate::flaw::Flaw;
@@ -109,6 +110,7 @@ impl Register {
         if self.cur().is_some_and(|old| old.rank() >= cur.rank()) {
             return;
         }
+        facts::note(format_args!("installs {cur}"));
         self.state.cur = Some(cur.clone());
         self.save();
         let old = self

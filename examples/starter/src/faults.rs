@@ -62,6 +62,6 @@ fn no_state_is_lost_under_faults() {
             RegisterReplicaServer::new(replica)
         };
         let clients = Clients::new(4, Client::new).invariant(nothing_is_lost);
-        Simulation::new(3, replica, clients)
+        Simulation::new(3, replica, clients).tolerates(1)
     });
 }

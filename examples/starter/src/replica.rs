@@ -3,9 +3,9 @@
 use std::error::Error;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use gorums_runtime::Context;
 use gorums_runtime::prost::Message;
 use gorums_runtime::tonic::Status;
+use gorums_runtime::{Context, facts};
 use gorums_store::{Batch, Disk, DiskFailed};
 
 use crate::register::register_gorums::RegisterReplica;
@@ -50,6 +50,8 @@ impl RegisterReplica for Replica {
     }
 
     async fn write(&self, _: &Context, written: State) -> Result<WriteResponse, Status> {
+        // The simulation fails if two writes ever share a place in the order.
+        facts::agree("value", written.order(), &written.value);
         let durable = {
             let mut state = self.state();
             if written.order() > state.order() {

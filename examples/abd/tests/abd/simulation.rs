@@ -2,7 +2,8 @@
 
 use abd::proto::registers_gorums::RegistersReplicaServer;
 use abd::{Flaw, Replica};
-use gorums_faults::{Client, Simulation, seeds};
+use gorums_faults::{Client, Simulation};
+use harness::flaws;
 use harness::workload::Workload;
 
 use crate::registers::Registers;
@@ -16,6 +17,7 @@ fn simulation(seed: u64, flaw: Option<Flaw>) -> Simulation<impl Client> {
     };
     let clients = Workload::default().clients(move |manager| Registers::new(&manager, flaw));
     Simulation::new(replicas, replica, clients)
+        .tolerates(replicas / 2)
         .disk_errors()
         .clock_drift(0.1)
 }
@@ -36,10 +38,5 @@ const FLAWS: [Flaw; 6] = [
 
 #[test]
 fn each_flaw_is_found() {
-    for flaw in FLAWS {
-        let seed = seeds::one_fails(0..1000, |seed| {
-            simulation(seed, Some(flaw)).run(seed).map(drop)
-        });
-        println!("{flaw:?} is found by seed {seed}");
-    }
+    flaws::search(&FLAWS, &[], |seed, flaw| simulation(seed, Some(flaw)));
 }

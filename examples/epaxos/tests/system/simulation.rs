@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use epaxos::{Flaw, Member};
-use gorums_faults::{Client, Disk, Simulation, seeds};
+use gorums_faults::{Client, Disk, Simulation};
 use gorums_runtime::System;
+use harness::flaws;
 use harness::workload::Workload;
 
 use crate::registers::Registers;
@@ -21,6 +22,7 @@ fn simulation(seed: u64, flaw: Option<Flaw>) -> Simulation<impl Client> {
     };
     let clients = workload.clients(|manager| Registers::new(&manager));
     Simulation::new(replicas, replica, clients)
+        .tolerates(replicas / 2)
         .time_scale(Duration::from_millis(300))
         .disk_errors()
         .clock_drift(0.1)
@@ -31,22 +33,23 @@ fn the_map_is_linearizable_under_faults() {
     Simulation::seeds(0..20, |seed| simulation(seed, None));
 }
 
-/// The other flaws rarely reach a client. The tests of the protocol core, which see all state, find them.
-const FLAWS: [Flaw; 6] = [
-    Flaw::SmallerFastQuorum,
-    Flaw::RepliesNotMerged,
-    Flaw::FastVolatile,
-    Flaw::VotesVolatile,
-    Flaw::SeqIgnored,
-    Flaw::CyclesUnsorted,
-];
-
 #[test]
-fn each_flaw_is_found() {
-    for flaw in FLAWS {
-        let seed = seeds::one_fails(0..1000, |seed| {
-            simulation(seed, Some(flaw)).run(seed).map(drop)
-        });
-        println!("{flaw:?} is found by seed {seed}");
-    }
+fn flaws_are_found() {
+    let common = [
+        Flaw::SmallerFastQuorum,
+        Flaw::RepliesNotMerged,
+        Flaw::FastVolatile,
+        Flaw::VotesVolatile,
+        Flaw::SeqIgnored,
+        Flaw::CyclesUnsorted,
+    ];
+    let rare = [
+        Flaw::BallotsUnchecked,
+        Flaw::SingleBallot,
+        Flaw::AcceptedIgnored,
+        Flaw::AcceptedFirst,
+        Flaw::LeaderCounted,
+        Flaw::FastUnchecked,
+    ];
+    flaws::search(&common, &rare, |seed, flaw| simulation(seed, Some(flaw)));
 }

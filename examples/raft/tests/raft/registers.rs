@@ -11,7 +11,7 @@ use raft::proto::clients_gorums::ClientsConfiguration;
 const TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// A client of keys whose values are numbers.
-pub(crate) struct Registers(Client);
+pub(crate) struct Registers(pub(crate) Client);
 
 impl Registers {
     /// Creates a client of all servers.

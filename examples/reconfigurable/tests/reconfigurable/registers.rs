@@ -22,7 +22,7 @@ pub(crate) struct Registers {
     change: Mutex<Option<Blueprint>>,
 }
 
-/// Makes clients, each with a change of its own. Two of them replace all replicas.
+/// Makes clients, each with a change of its own. Two of them replace all replicas, and at least three remain.
 pub(crate) fn clients(algorithm: Algorithm, flaw: Option<Flaw>) -> impl Fn(Manager) -> Registers {
     let last = AtomicU32::new(0);
     move |manager| {
@@ -32,9 +32,9 @@ pub(crate) fn clients(algorithm: Algorithm, flaw: Option<Flaw>) -> impl Fn(Manag
         let id = fastrand::u64(1..);
         let session = Session::new(id, network, Blueprint::of(1..=3)).with_flaw(flaw);
         let change = match number {
-            1 => Blueprint::change([4, 5], [1, 2, 3]),
+            1 => Blueprint::change([4, 5, 6], [1, 2, 3]),
             2 => Blueprint::change([5], [2]),
-            3 => Blueprint::change([6, 7], [1, 2, 3]),
+            3 => Blueprint::change([5, 6, 7], [1, 2, 3]),
             _ => Blueprint::of([7]),
         };
         Registers {

@@ -1,6 +1,7 @@
 //! The whole system under random faults.
 
-use gorums_faults::{Client, Disk, Simulation, seeds};
+use gorums_faults::{Client, Disk, Simulation};
+use harness::flaws;
 use reconfigurable::proto::Algorithm;
 use reconfigurable::proto::register_gorums::RegisterReplicaServer;
 use reconfigurable::{Flaw, Replica};
@@ -16,6 +17,7 @@ fn simulation(algorithm: Algorithm, flaw: Option<Flaw>) -> Simulation<impl Clien
     };
     let clients = workload().clients(clients(algorithm, flaw));
     Simulation::new(NODES, replica, clients)
+        .tolerates(1)
         .disk_errors()
         .clock_drift(0.1)
 }
@@ -28,10 +30,20 @@ fn the_register_is_atomic_under_faults() {
 }
 
 #[test]
-fn a_reconfiguration_that_loses_the_value_is_found() {
-    let flaw = Some(Flaw::NoStateTransfer);
-    let seed = seeds::one_fails(0..1000, |seed| {
-        simulation(Algorithm::SpSnStore, flaw).run(seed).map(drop)
+fn flaws_are_found() {
+    let common = [(Algorithm::SpSnStore, Flaw::NoStateTransfer)];
+    let rare = [
+        (Algorithm::SmartMerge, Flaw::SmallQuorum),
+        (Algorithm::Rambo, Flaw::NoWriteBack),
+        (Algorithm::SmartMerge, Flaw::NextUnchecked),
+        (Algorithm::DynaStore, Flaw::EarlyCur),
+        (Algorithm::Rambo, Flaw::BallotUnchecked),
+        (Algorithm::Rambo, Flaw::VotesNotPersisted),
+        (Algorithm::SmartMerge, Flaw::NoLatticeAgreement),
+        (Algorithm::DynaStore, Flaw::OneCollect),
+        (Algorithm::SpSnStore, Flaw::EagerCommit),
+    ];
+    flaws::search(&common, &rare, |_, (algorithm, flaw)| {
+        simulation(algorithm, Some(flaw))
     });
-    println!("{flaw:?} is found by seed {seed}");
 }
