@@ -2,9 +2,6 @@
 //!
 //! Operations are the main cost of a run, so clients mostly pause. They hurry when a bug is most likely to show: right
 //! after a fault or a repair, and when a client is served again after an outage, which often means a new leader.
-//!
-//! In some runs, some clients are *sleepers*. They miss an outage, and so act on what they knew before it, such as the
-//! address of the old leader.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -16,12 +13,6 @@ use tokio::time::{sleep, timeout};
 /// The number of operations that start without a pause after an outage.
 const RUSH_OPERATIONS: u32 = 16;
 
-/// The number of clients that are never sleepers.
-const MIN_ACTIVE_CLIENTS: u32 = 2;
-
-/// The longest pause of a sleeper, in time scales.
-const MAX_SLEEP: f64 = 6.0;
-
 /// The pacing that a seed has drawn.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pace {
@@ -32,7 +23,6 @@ pub(crate) struct Pace {
     /// Whether clients start their operations together, which makes them contend.
     pub(crate) in_bursts: bool,
     pub(crate) reacts_to_faults: bool,
-    pub(crate) has_sleepers: bool,
 }
 
 pub(crate) struct Pacer {
@@ -40,7 +30,6 @@ pub(crate) struct Pacer {
     pub(crate) time_scale: Cell<Duration>,
     rush_remaining: Cell<u32>,
     wake: Notify,
-    wake_sleepers: Notify,
 }
 
 impl Pacer {
@@ -50,7 +39,6 @@ impl Pacer {
             time_scale: Cell::new(time_scale),
             rush_remaining: Cell::new(0),
             wake: Notify::new(),
-            wake_sleepers: Notify::new(),
         }
     }
 
@@ -70,16 +58,8 @@ impl Pacer {
     }
 
     /// Waits until a client should start its next operation.
-    pub(crate) async fn pause(&self, client: u32, now: Duration, rng: &mut Rng) {
-        if self.pace.has_sleepers && client > MIN_ACTIVE_CLIENTS && !now.is_zero() {
-            let time = self.time_scale.get().mul_f64(MAX_SLEEP * rng.f64());
-            return drop(timeout(time, self.wake_sleepers.notified()).await);
-        }
+    pub(crate) async fn pause(&self, now: Duration, rng: &mut Rng) {
         if let Some(remaining) = self.rush_remaining.get().checked_sub(1) {
-            // By now, the state has probably changed since the outage.
-            if remaining == RUSH_OPERATIONS / 2 {
-                self.wake_sleepers.notify_waiters();
-            }
             return self.rush_remaining.set(remaining);
         }
         if !now.is_zero() && rng.u8(..5) > 0 {

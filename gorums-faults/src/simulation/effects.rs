@@ -5,7 +5,7 @@ use std::time::Duration;
 use fastrand::Rng;
 
 use super::network::{Effect, MIN_LATENCY, Rule, routes, whole_millis};
-use super::schedule::{Aim, Episode, pick};
+use super::schedule::{Aim, Episode, Target, pick};
 use super::world::World;
 use crate::fault::Fault;
 use crate::host::Host;
@@ -43,6 +43,7 @@ pub(super) fn apply(
 ) -> Option<Injected> {
     let rng = &mut Rng::with_seed(episode.seed);
     let host = Host::Replica(id);
+    let hits_calls = matches!(episode.target, Target::Calls);
     let machine = world.machine(id);
     let (text, repair) = match episode.fault {
         Fault::Crash => return crash(vec![id], world, rng),
@@ -53,10 +54,23 @@ pub(super) fn apply(
             return crash(ids.collect(), world, rng);
         }
         Fault::Partition => return partition(index, host, episode.aim == Aim::Chained, world, rng),
-        Fault::Delay if rng.bool() => return Some(delay_replies(index, scale, world, rng)),
+        Fault::Delay if hits_calls || rng.bool() => {
+            let max = if hits_calls {
+                0.1
+            } else {
+                pick(rng, &[0.2, 0.5])
+            };
+            return Some(delay_replies(index, scaled(scale, max), world, rng));
+        }
         Fault::Delay => return Some(delay(index, host, scale, world, rng)),
         Fault::Reset if episode.duration > 0.0 => {
-            return Some(drop_messages(index, world, rng));
+            let losses = [(10, false), (20, true), (30, true)];
+            let loss = if hits_calls {
+                losses[2]
+            } else {
+                pick(rng, &losses)
+            };
+            return Some(drop_messages(index, loss, world, rng));
         }
         _ if !machine.is_up() => return None,
         Fault::Pause if machine.is_paused => return None,
@@ -145,8 +159,8 @@ fn delay(index: usize, host: Host, scale: Duration, world: &World<'_>, rng: &mut
     }
 }
 
-fn delay_replies(index: usize, scale: Duration, world: &World<'_>, rng: &mut Rng) -> Injected {
-    let (percent, max) = (35, scaled(scale, pick(rng, &[0.2, 0.5])));
+fn delay_replies(index: usize, max: Duration, world: &World<'_>, rng: &mut Rng) -> Injected {
+    let percent = 35;
     let routes = routes(&world.hosts, &world.hosts).collect();
     let effect = Effect::DelayReplies { percent, max };
     lock(&world.network).add_rule(index, Rule { routes, effect }, rng);
@@ -223,8 +237,12 @@ fn crash(mut ids: Vec<u32>, world: &mut World<'_>, rng: &mut Rng) -> Option<Inje
     })
 }
 
-fn drop_messages(index: usize, world: &World<'_>, rng: &mut Rng) -> Injected {
-    let (percent, only_requests) = pick(rng, &[(10, false), (20, true), (30, true)]);
+fn drop_messages(
+    index: usize,
+    (percent, only_requests): (u8, bool),
+    world: &World<'_>,
+    rng: &mut Rng,
+) -> Injected {
     let scope = if only_requests {
         "requests"
     } else {

@@ -166,7 +166,7 @@ impl<'a> Injector<'a> {
         match self.plan.episodes[index].target {
             Target::Replica(id) => Some(id),
             Target::Busiest => world.by_load().pop(),
-            Target::Any => None,
+            Target::Any | Target::Calls => None,
         }
     }
 

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use super::schedule::{Episode, Profile, draw_chain, pick};
+use super::network::MIN_LATENCY;
+use super::schedule::{Episode, Profile, draw_chain, draw_storm, pick};
 use crate::disk;
 use crate::executor::Clock;
 use crate::fault::Fault;
@@ -112,7 +113,6 @@ impl Plan {
                 jitter: 2 * max_latency,
                 in_bursts: rng.bool(),
                 reacts_to_faults: rng.u8(..4) > 0,
-                has_sleepers: false,
             },
             scale_factor: pick(rng, scale_factors),
             unrest_scales: UNREST_SCALES,
@@ -124,13 +124,34 @@ impl Plan {
         let min_scale = plan.time_scale(Some(Duration::ZERO));
         let horizon = plan.unrest(min_scale).div_duration_f64(min_scale);
         plan.episodes = profile.draw(&settings.faults, settings.replicas, horizon, rng);
-        // A short fault phase could end before the chain's first fault.
-        if rng.u8(..3) == 0 && horizon >= UNREST_SCALES / 2.0 {
-            plan.use_chain(draw_chain(&settings.faults, rng));
+        match rng.u8(..6) {
+            // A short fault phase could end before the chain's first fault.
+            0 | 1 if horizon >= UNREST_SCALES / 2.0 => {
+                plan.use_chain(draw_chain(&settings.faults, rng))
+            }
+            2 => plan.use_storm(draw_storm(
+                &settings.faults,
+                settings.replicas,
+                horizon,
+                rng,
+            )),
+            _ => {}
         }
-        let has_outages = profile == Profile::Outages && plan.pace.reacts_to_faults;
-        plan.pace.has_sleepers = has_outages && rng.bool();
         plan
+    }
+
+    fn use_storm(&mut self, storm: Vec<Episode>) {
+        if storm.is_empty() {
+            return;
+        }
+        self.episodes = storm;
+        // A fast system has time for the most races.
+        self.max_latency = MIN_LATENCY;
+        self.max_commit_time = 2 * MIN_LATENCY;
+        (self.pace.max_pause, self.pace.jitter) = (0.15, 2 * MIN_LATENCY);
+        if self.settings.time_scale.is_none() {
+            self.scale_factor = 0.0;
+        }
     }
 
     fn use_chain(&mut self, chain: Vec<Episode>) {

@@ -55,7 +55,7 @@ pub(super) enum Aim {
     Chained,
 }
 
-/// The replica that a fault hits.
+/// What a fault hits.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Target {
     Replica(u32),
@@ -63,6 +63,8 @@ pub(super) enum Target {
     Busiest,
     /// The first replica that meets the trigger.
     Any,
+    /// About a third of all calls. For [`Fault::Reset`] and [`Fault::Delay`].
+    Calls,
 }
 
 /// A fault together with its repair, so that shrinking can remove any episode on its own.
@@ -135,6 +137,34 @@ pub(super) fn draw_chain(allowed: &[Fault], rng: &mut Rng) -> Vec<Episode> {
         })
     });
     links.collect()
+}
+
+/// Draws faults under which most calls reach a bare quorum, and many callers stall between two phases.
+///
+/// Concurrent operations then see different parts of each other's work. Returns no episodes unless both faults are
+/// `allowed`.
+pub(super) fn draw_storm(
+    allowed: &[Fault],
+    replicas: u32,
+    horizon: f64,
+    rng: &mut Rng,
+) -> Vec<Episode> {
+    let faults = [Fault::Reset, Fault::Delay];
+    if !faults.iter().all(|fault| allowed.contains(fault)) {
+        return Vec::new();
+    }
+    let mut episodes = Vec::from(faults.map(|fault| Episode {
+        fault,
+        start: 0.0,
+        duration: horizon,
+        aim: Aim::AtOnce,
+        target: Target::Calls,
+        seed: rng.u64(..),
+    }));
+    if allowed.contains(&Fault::Crash) && rng.bool() {
+        episodes.extend(Profile::Races.draw(&[Fault::Crash], replicas, horizon, rng));
+    }
+    episodes
 }
 
 /// A bias towards faults that work well together. Independent choices would rarely combine them.

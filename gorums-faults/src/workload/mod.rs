@@ -164,7 +164,7 @@ impl<'a, C: Client> Workload<'a, C> {
             for _ in 0..=(lost / LOST_PER_EXTRA_PAUSE).min(MAX_EXTRA_PAUSES) {
                 let now = self.elapsed();
                 match (self.clients.max_pause, pacer) {
-                    (None, Some(pacer)) => pacer.pause(session.number, now, &mut session.rng).await,
+                    (None, Some(pacer)) => pacer.pause(now, &mut session.rng).await,
                     (max, _) => {
                         sleep(max.unwrap_or(DEFAULT_PAUSE).mul_f64(session.rng.f64())).await
                     }

@@ -87,6 +87,7 @@ fn main() {
     Simulation::seeds(0..1000, |_| {
         let replica = |_: &_, _| RegisterReplicaServer::new(Replica::default());
         let clients = Clients::new(4, User::new).model(Registers::new(0)).invariant(reads_grow);
-        Simulation::new(3, replica, clients)
+        // The register must stay available while any one replica is down.
+        Simulation::new(3, replica, clients).tolerates(1)
     });
 }

@@ -42,14 +42,11 @@ fn flaws_are_found() {
         Flaw::VotesVolatile,
         Flaw::SeqIgnored,
         Flaw::CyclesUnsorted,
-    ];
-    let rare = [
         Flaw::BallotsUnchecked,
         Flaw::SingleBallot,
         Flaw::AcceptedIgnored,
-        Flaw::AcceptedFirst,
         Flaw::LeaderCounted,
-        Flaw::FastUnchecked,
     ];
+    let rare = [Flaw::AcceptedFirst, Flaw::FastUnchecked];
     flaws::search(&common, &rare, |seed, flaw| simulation(seed, Some(flaw)));
 }

@@ -110,20 +110,16 @@ fn the_map_is_linearizable_under_faults() {
 #[test]
 fn flaws_are_found() {
     let common = [
-        Flaw::SmallQuorum,
-        Flaw::AnswerBeforeDisk,
-        Flaw::LogNotCompared,
-        Flaw::NoSessions,
-        Flaw::VoteNotPersisted,
-        Flaw::TermNotChecked,
-        Flaw::ReadWithoutRound,
-    ];
-    let rare = [
-        Bug::Protocol(Flaw::OldTermCounted),
+        Bug::Protocol(Flaw::SmallQuorum),
+        Bug::Protocol(Flaw::VoteNotPersisted),
+        Bug::Protocol(Flaw::AnswerBeforeDisk),
+        Bug::Protocol(Flaw::TermNotChecked),
+        Bug::Protocol(Flaw::LogNotCompared),
         Bug::Protocol(Flaw::NoJointConfiguration),
+        Bug::Protocol(Flaw::NoSessions),
+        Bug::Protocol(Flaw::OldTermCounted),
         Bug::TruncationNotPersisted,
     ];
-    flaws::search(&common.map(Bug::Protocol), &rare, |seed, bug| {
-        simulation(seed, Some(bug))
-    });
+    let rare = [Bug::Protocol(Flaw::ReadWithoutRound)];
+    flaws::search(&common, &rare, |seed, bug| simulation(seed, Some(bug)));
 }
