@@ -63,7 +63,8 @@ struct State {
 
 struct Commit {
     changes: Arc<[Change]>,
-    written: Box<dyn FnOnce() + Send>,
+    /// The callbacks of the commit, and of the later calls that wait for it.
+    written: Vec<Box<dyn FnOnce() + Send>>,
 }
 
 impl SimulatedDisk {
@@ -184,7 +185,7 @@ impl SimulatedDisk {
                 let Some(commit) = self.state().write_next(generation) else {
                     break;
                 };
-                (commit.written)();
+                commit.written.into_iter().for_each(|written| written());
             }
         }
     }
@@ -287,7 +288,7 @@ impl Disk {
         let changes = changes.map(|(key, value)| (key.into(), value.map(Into::into)));
         let commit = Commit {
             changes: changes.collect(),
-            written: Box::new(written),
+            written: vec![Box::new(written)],
         };
         let mut state = self.disk.state();
         if state.generation == self.generation {
@@ -296,6 +297,22 @@ impl Disk {
             state.wake_writer();
         } else {
             state.record(DiskEvent::Lost, &commit);
+        }
+    }
+
+    /// Calls `ready` when all earlier commits are durable, or drops it if the disk fails first.
+    ///
+    /// Unlike an empty commit, this takes no time of its own and draws no random number.
+    pub(crate) fn ready_then(&self, ready: impl FnOnce() + Send + 'static) {
+        let mut state = self.disk.state();
+        if state.generation != self.generation {
+            return;
+        }
+        if let Some(last) = state.pending.back_mut() {
+            last.written.push(Box::new(ready));
+        } else {
+            drop(state);
+            ready();
         }
     }
 }

@@ -22,13 +22,49 @@ impl Backend for Disk {
         // A crash or a disk error drops the callback, which fails the completion.
         self.commit_then(batch, || completion.succeed());
     }
+
+    fn ready(&self, completion: Completion) {
+        self.ready_then(|| completion.succeed());
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use gorums_store::{Batch, Disk, DiskFailed};
+    use futures::FutureExt;
+    use gorums_store::{Batch, Disk, DiskFailed, conformance};
+    use tokio::time::Instant;
 
     use crate::SimulatedDisk;
+
+    #[tokio::test(start_paused = true)]
+    async fn simulated_disk_conforms() {
+        for seed in 0..10 {
+            let machine = SimulatedDisk::new(seed);
+            let open = async || Disk::from(machine.open());
+            conformance::check(open).await.unwrap();
+            let failure = conformance::check_failure(open().await, || machine.crash());
+            failure.await.unwrap();
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn ready_does_not_change_the_timing_of_a_seed() {
+        let mut durations = Vec::new();
+        for calls_ready in [false, true] {
+            let disk = Disk::from(SimulatedDisk::new(1).open());
+            let start = Instant::now();
+            for _ in 0..50 {
+                let durable = disk.commit(Batch::new().put([1], [1]));
+                if calls_ready {
+                    disk.ready().await.unwrap();
+                    assert_eq!(disk.ready().now_or_never(), Some(Ok(())));
+                }
+                durable.await.unwrap();
+            }
+            durations.push(start.elapsed());
+        }
+        assert_eq!(durations[0], durations[1]);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn crash_keeps_durable_commits_and_fails_the_others() {

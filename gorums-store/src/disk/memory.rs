@@ -22,13 +22,7 @@ impl Backend for Memory {
     }
 
     fn commit(&self, batch: Batch, completion: Completion) {
-        let mut pairs = self.pairs();
-        for (key, value) in batch {
-            match value {
-                Some(value) => pairs.insert(key, value),
-                None => pairs.remove(&key),
-            };
-        }
+        batch.apply_to(&mut self.pairs());
         completion.succeed();
     }
 }

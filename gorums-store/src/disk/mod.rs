@@ -2,6 +2,7 @@
 
 mod memory;
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -40,9 +41,11 @@ impl Disk {
         self.backend.load()
     }
 
-    /// Waits until the loaded state has passed the check for [lost state](crate#lost-state).
+    /// Waits until all earlier commits are durable, and the loaded state has passed the check for
+    /// [lost state](crate#lost-state). The future fails if an earlier commit fails.
     ///
-    /// Await this before a reply that does not wait for a commit.
+    /// Await this before a reply that does not wait for a commit. Call it after you have read the state for the reply: it does
+    /// not wait for later commits.
     pub fn ready(&self) -> Durable {
         let (completion, durable) = Completion::new();
         self.backend.ready(completion);
@@ -63,7 +66,7 @@ impl Disk {
     }
 }
 
-/// The storage behind a [`Disk`].
+/// The storage behind a [`Disk`]. Test an implementation with [`conformance`](crate::conformance).
 pub trait Backend: Debug + Send + Sync {
     /// Returns all durable pairs, sorted by key.
     ///
@@ -77,9 +80,12 @@ pub trait Backend: Debug + Send + Sync {
     /// Batches must be written atomically and in order. After one has failed, all later ones must fail.
     fn commit(&self, batch: Batch, completion: Completion);
 
-    /// Calls [`Completion::succeed`] once the replica may serve the loaded state. The default does so immediately.
+    /// Calls [`Completion::succeed`] once all earlier batches are durable and the replica may serve the loaded state. Drops
+    /// `completion` if an earlier batch fails.
+    ///
+    /// The default commits an empty batch. Override it if that costs an `fsync`.
     fn ready(&self, completion: Completion) {
-        completion.succeed();
+        self.commit(Batch::new(), completion);
     }
 }
 
@@ -107,6 +113,15 @@ impl Batch {
     pub fn delete(mut self, key: impl Into<Vec<u8>>) -> Self {
         self.changes.push((key.into(), None));
         self
+    }
+
+    pub(crate) fn apply_to(self, table: &mut BTreeMap<Vec<u8>, Vec<u8>>) {
+        for (key, value) in self {
+            match value {
+                Some(value) => table.insert(key, value),
+                None => table.remove(&key),
+            };
+        }
     }
 }
 

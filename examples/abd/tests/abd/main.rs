@@ -5,5 +5,6 @@ mod command_line;
 mod keeping;
 #[cfg(unix)]
 mod processes;
+mod ready;
 mod registers;
 mod simulation;
