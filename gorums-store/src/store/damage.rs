@@ -4,7 +4,8 @@
 //! are recorded below redb, and a failure counts as damage only if there was none.
 
 use std::cell::Cell;
-use std::io::{self, ErrorKind};
+use std::io;
+use std::io::ErrorKind::{InvalidInput, UnexpectedEof};
 use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
 use std::sync::{Arc, Once, OnceLock};
@@ -52,8 +53,8 @@ impl<S: StorageBackend> StorageBackend for ErrorRecorder<S> {
 
     fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
         match self.storage.read(offset, len) {
-            // The file is truncated, or contains a wrong offset.
-            Err(error) if error.kind() == ErrorKind::UnexpectedEof => Err(error),
+            // The file is truncated, or contains a wrong offset. redb's in-memory backend reports that as invalid input.
+            Err(error) if matches!(error.kind(), UnexpectedEof | InvalidInput) => Err(error),
             result => self.record(result),
         }
     }

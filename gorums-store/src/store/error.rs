@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use gorums_runtime::NodeId;
 
-use super::Owner;
 use super::label::FORMAT;
+use super::{Owner, causes};
 use crate::{BoxError, DiskFailed};
 
 /// An error that prevents a member from using its file.
@@ -70,8 +70,8 @@ pub enum StoreError {
         /// The member whose state is lost.
         owner: Box<Owner>,
     },
-    /// A write to the file failed.
-    #[error("cannot write {}: {source}", path.display())]
+    /// A write to the file failed. The message includes the I/O error.
+    #[error("cannot write {}: {}{source}", path.display(), causes::prefix(path))]
     Write {
         /// The file's path.
         path: PathBuf,
@@ -84,6 +84,12 @@ impl StoreError {
     pub(super) fn open(path: &Path, source: impl Into<BoxError>) -> Self {
         let (path, source) = (path.to_owned(), source.into());
         Self::Open { path, source }
+    }
+
+    pub(super) fn write(path: &Path, cause: String) -> Self {
+        causes::record(path, cause);
+        let (path, source) = (path.to_owned(), DiskFailed);
+        Self::Write { path, source }
     }
 
     pub(super) fn damaged(path: &Path, reason: String) -> Self {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use redb::backends::FileBackend;
 use redb::{Database, StorageBackend};
 
+use super::guard::Guard;
 use super::writer::Writer;
 use super::{StoreError, damage, schema};
 use crate::{Backend, Batch, BoxError, Completion, DiskError, Pair};
@@ -24,10 +25,12 @@ impl File {
     /// Opens and verifies an existing file. Also returns its encoded label, which is `None` in format 1.
     pub(super) fn open(path: &Path) -> Result<(Self, Option<Vec<u8>>), StoreError> {
         let storage = lock(path, false).map_err(|error| StoreError::open(path, error))?;
+        sync_ancestors(path);
         Self::verify(path, storage)
     }
 
-    fn verify(
+    /// Like [`open`](Self::open), for the content of `storage`. `path` only appears in errors.
+    pub(super) fn verify(
         path: &Path,
         storage: impl StorageBackend,
     ) -> Result<(Self, Option<Vec<u8>>), StoreError> {
@@ -35,7 +38,7 @@ impl File {
             if storage.len()? == 0 {
                 return Err("it is empty".into());
             }
-            let mut database = Database::builder().create_with_backend(storage)?;
+            let mut database = open_database(storage)?;
             // redb does not verify checksums on ordinary reads. A mismatch is an error here, because both closing and crash
             // recovery end in a two-phase commit. `Ok(false)` is not damage: redb rebuilt its free-page map, which an
             // interrupted open leaves outdated.
@@ -53,13 +56,14 @@ impl File {
         let storage = lock(Path::new(&temporary), true)?;
         // Discard the leftovers of a crash, now that the lock is held.
         storage.set_len(0)?;
-        let database = Database::builder().create_with_backend(storage)?;
+        let database = open_database(storage)?;
         schema::write_label(&database, label)?;
         if path.try_exists()? {
             return Err("another process has just created it".into());
         }
         fs::rename(&temporary, path)?;
         sync_parent_directory(path)?;
+        sync_ancestors(path);
         Ok(Self::new(database))
     }
 
@@ -70,9 +74,14 @@ impl File {
         }
     }
 
+    /// Writes `label` durably on this thread.
+    pub(super) fn write_label(&self, label: &[u8]) -> Result<(), BoxError> {
+        schema::write_label(&self.database, label)
+    }
+
     /// Writes `label`, and starts the writer thread.
     pub(super) fn start(&self, label: &[u8]) -> Result<(), BoxError> {
-        schema::write_label(&self.database, label)?;
+        self.write_label(label)?;
         Ok(self.writer.start(Arc::clone(&self.database))?)
     }
 
@@ -89,14 +98,14 @@ impl Backend for File {
     fn commit(&self, batch: Batch, completion: Completion) {
         self.writer.commit(batch, completion);
     }
+}
 
-    fn ready(&self, completion: Completion) {
-        self.writer.commit(Batch::new(), completion);
-    }
+fn open_database(storage: impl StorageBackend) -> Result<Database, BoxError> {
+    Ok(Database::builder().create_with_backend(Guard::new(storage)?)?)
 }
 
 /// Opens a file with an exclusive lock.
-fn lock(path: &Path, create: bool) -> Result<FileBackend, BoxError> {
+pub(super) fn lock(path: &Path, create: bool) -> Result<FileBackend, BoxError> {
     let mut options = OpenOptions::new();
     options
         .read(true)
@@ -115,6 +124,17 @@ fn sync_parent_directory(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Makes the file's whole path durable: its directories may be new, or a process may have died just after a rename.
+///
+/// This ignores errors, because a process may lack the permission to open the directories above its own.
+fn sync_ancestors(path: &Path) {
+    if let Ok(path) = path.canonicalize() {
+        for entry in path.ancestors().filter(|entry| entry.parent().is_some()) {
+            let _ = sync_parent_directory(entry);
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicI64, Ordering};
@@ -123,7 +143,7 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
-    use crate::{Disk, DiskFailed};
+    use crate::{Disk, DiskFailed, conformance};
 
     /// A file whose operations fail once a budget is used up.
     #[derive(Debug)]
@@ -209,14 +229,34 @@ mod tests {
         }
     }
 
+    /// Creates a file, and returns it with its budget of operations.
+    fn failing(path: &Path) -> (File, Arc<AtomicI64>) {
+        drop(File::create(path, b"label").unwrap());
+        let storage = Failing::new(path, i64::MAX);
+        let budget = Arc::clone(&storage.budget);
+        (File::verify(path, storage).unwrap().0, budget)
+    }
+
+    #[tokio::test]
+    async fn file_conforms() {
+        let dir = TempDir::new().unwrap();
+        let path = dir.path().join("1.redb");
+        let (file, budget) = failing(&path);
+        let fail = || budget.store(0, Ordering::SeqCst);
+        conformance::check_failure(started(file), fail)
+            .await
+            .unwrap();
+
+        drop(File::create(&dir.path().join("2.redb"), b"label").unwrap());
+        let open = async || started(File::open(&dir.path().join("2.redb")).unwrap().0);
+        conformance::check(open).await.unwrap();
+    }
+
     #[tokio::test]
     async fn failed_commit_fails_all_later_ones() {
         let dir = TempDir::new().unwrap();
-        let path = dir.path().join("1.redb");
-        drop(File::create(&path, b"label").unwrap());
-        let storage = Failing::new(&path, i64::MAX);
-        let budget = Arc::clone(&storage.budget);
-        let disk = started(File::verify(&path, storage).unwrap().0);
+        let (file, budget) = failing(&dir.path().join("1.redb"));
+        let disk = started(file);
 
         budget.store(0, Ordering::SeqCst);
         assert_eq!(disk.ready().await, Ok(()), "`ready` needs no I/O");
@@ -224,6 +264,54 @@ mod tests {
         budget.store(i64::MAX, Ordering::SeqCst);
         assert_eq!(disk.commit(batch()).await, Err(DiskFailed));
         assert_eq!(disk.ready().await, Err(DiskFailed));
+    }
+
+    #[cfg(unix)]
+    #[tokio::test]
+    async fn watch_and_meet_report_a_failed_commit_with_its_cause() {
+        use gorums_runtime::System;
+
+        use crate::store::{Label, Owner, Store};
+
+        let dir = TempDir::new().unwrap();
+        let path = dir.path().join("1.redb");
+        let (file, budget) = failing(&path);
+        let owner = Owner {
+            system: "map",
+            member: 1,
+            founders: Vec::new(),
+            replacement: "replace it",
+        };
+        let label = Label::new(&owner);
+        let store = Store::new(path.clone(), owner, file, label);
+        let address = format!("unix:{}", dir.path().join("1.sock").display());
+        let system = System::builder(1, [(1, address)]);
+        let system = system.bind().await.unwrap();
+        store.start().unwrap();
+        store.meet(&system).await.unwrap();
+
+        budget.store(0, Ordering::SeqCst);
+        assert_eq!(store.disk().commit(batch()).await, Err(DiskFailed));
+        let watched = store.watch(&system).now_or_never().expect("no delay");
+        for error in [watched, store.meet(&system).await.unwrap_err()] {
+            assert!(matches!(error, StoreError::Write { .. }), "{error}");
+            let text = error.to_string();
+            assert!(text.contains("1.redb: I/O error: injected error"), "{text}");
+        }
+    }
+
+    #[tokio::test]
+    async fn large_value_before_many_small_ones_is_written() {
+        let dir = TempDir::new().unwrap();
+        let disk = started(File::create(&dir.path().join("1.redb"), b"label").unwrap());
+        // The page of the overwritten value has room for more entries than redb can count.
+        let mut batch = Batch::new().put([0], vec![1; 1 << 20]).put([0], [2]);
+        for key in 0..70_000_u32 {
+            batch = batch.put(key.to_be_bytes(), []);
+        }
+        assert_eq!(disk.commit(batch).await, Ok(()));
+        let pairs = disk.load().unwrap();
+        assert_eq!((pairs.len(), &pairs[0]), (70_001, &(vec![0], vec![2])));
     }
 
     #[tokio::test]

@@ -56,14 +56,7 @@ impl Label {
                 ..Self::new(owner)
             });
         };
-        let mut label = Self::decode(encoded)
-            .map_err(|error| StoreError::damaged(path, format!("invalid label: {error}")))?;
-        if label.format > FORMAT {
-            return Err(StoreError::Newer {
-                path: path.to_owned(),
-                format: label.format,
-            });
-        }
+        let label = Self::parse(encoded, path)?;
         if label.runs.is_empty() {
             // The first start failed, perhaps because of wrong arguments. Nothing depends on them yet.
             return Ok(Self::new(owner));
@@ -74,6 +67,19 @@ impl Label {
                 system: label.system,
                 member: label.member,
                 owner: Box::new(owner.clone()),
+            });
+        }
+        Ok(label)
+    }
+
+    /// Decodes the label of the file at `path`, whichever member owns it.
+    pub(super) fn parse(encoded: &[u8], path: &Path) -> Result<Self, StoreError> {
+        let mut label = Self::decode(encoded)
+            .map_err(|error| StoreError::damaged(path, format!("invalid label: {error}")))?;
+        if label.format > FORMAT {
+            return Err(StoreError::Newer {
+                path: path.to_owned(),
+                format: label.format,
             });
         }
         label.met.retain(|met| met.run != FORMAT_1_RUN);
@@ -120,6 +126,25 @@ impl Label {
             _ => return false,
         }
         true
+    }
+
+    /// Returns whether this member has recorded a run that `other` lacks.
+    pub(super) fn rejects(&self, other: &Self) -> bool {
+        let met = self.met.iter().find(|met| met.member == other.member);
+        met.is_some_and(|met| !met.admits(&other.runs, other.incarnation))
+    }
+
+    pub(super) fn has_met(&self, other: &Self) -> bool {
+        self.met.iter().any(|met| met.member == other.member)
+    }
+
+    /// Moves the record of `other`'s member back to the last run in `other`.
+    pub(super) fn rewind(&mut self, other: &Self) {
+        let met = self.met.iter_mut().find(|met| met.member == other.member);
+        if let (Some(met), Some(&run)) = (met, other.runs.last()) {
+            met.run = run;
+            met.incarnation = other.incarnation;
+        }
     }
 }
 

@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use super::proto::Greeting;
 use super::proto::members_gorums::{MembersConfiguration, MembersReplica, MembersReplicaServer};
 use super::{Store, StoreError, Witness};
+use crate::DiskFailed;
 
 const GREETING_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -80,11 +81,13 @@ impl Store {
 
     /// Repeats the check every second with the members that have not responded, including those added later.
     ///
-    /// Completes only if the check fails as in [`meet`](Self::meet). The caller must then stop serving.
+    /// Completes only with [`StoreError::Lost`], or with [`StoreError::Write`] as soon as any write to the file has failed. The
+    /// caller must then stop serving, and should exit with a failure so that its supervisor restarts it.
     pub async fn watch(&self, system: &System) -> StoreError {
-        let mut witness = self.0.check.witness.subscribe();
         loop {
-            drop(timeout(RETRY_INTERVAL, witness.wait_for(Option::is_some)).await);
+            if let Ok(error) = timeout(RETRY_INTERVAL, self.fatal_error()).await {
+                return error;
+            }
             if let Err(error) = self.greet(system, &[]).await {
                 return error;
             }
@@ -93,14 +96,28 @@ impl Store {
 
     /// Greets the members that have not recorded this run, except `skip`. Returns the errors of the failed calls.
     async fn greet(&self, system: &System, skip: &[NodeId]) -> Result<Vec<NodeError>, StoreError> {
+        tokio::select! {
+            biased;
+            // An incoming call can report lost state while a slow member delays the outgoing ones.
+            error = self.fatal_error() => Err(error),
+            result = self.call_members(system, skip) => result,
+        }
+    }
+
+    /// Waits until another member has reported lost state, or a write has failed.
+    async fn fatal_error(&self) -> StoreError {
         let mut witness = self.0.check.witness.subscribe();
         let reported = async { *witness.wait_for(Option::is_some).await.ok()? };
         tokio::select! {
             biased;
-            // An incoming call can report lost state while a slow member delays the outgoing ones.
-            Some(witness) = reported => Err(self.lost(witness)),
-            result = self.call_members(system, skip) => result,
+            Some(witness) = reported => self.lost(witness),
+            error = self.write_error() => error,
         }
+    }
+
+    /// Waits until a write has failed.
+    async fn write_error(&self) -> StoreError {
+        StoreError::write(&self.0.path, self.0.file.writer().failure().await)
     }
 
     async fn call_members(
@@ -152,10 +169,10 @@ impl Store {
             }
             self.0.file.writer().set_label(label.encode_to_vec())
         };
-        durable.await.map_err(|source| StoreError::Write {
-            path: self.0.path.clone(),
-            source,
-        })
+        match durable.await {
+            Ok(()) => Ok(()),
+            Err(DiskFailed) => Err(self.write_error().await),
+        }
     }
 
     fn lost(&self, witness: Witness) -> StoreError {

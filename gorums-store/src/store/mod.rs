@@ -1,10 +1,15 @@
 //! A member's state in a file.
 
+mod causes;
 mod damage;
 mod error;
 mod file;
+mod guard;
 mod label;
 mod members;
+#[cfg(test)]
+mod power_cuts;
+mod restore;
 mod schema;
 mod writer;
 
@@ -30,6 +35,7 @@ pub use error::{StoreError, Witness};
 use file::File;
 use members::Check;
 use proto::{Label, Member};
+pub use restore::{Accepted, RestoreError, restore};
 
 /// The member that a file belongs to.
 #[derive(Clone, Debug)]
@@ -48,8 +54,7 @@ pub struct Owner {
 
 /// A member's [`Disk`] in a redb file, with a check for [lost state](crate#lost-state).
 ///
-/// Clones share the file. Dropping the last clone and the last `Disk` waits for queued commits, and closes the file. The cause
-/// of a failed write is logged with `tracing`.
+/// Clones share the file. Dropping the last clone and the last `Disk` waits for queued commits, and closes the file.
 ///
 /// ```no_run
 /// use gorums_runtime::System;
@@ -71,7 +76,7 @@ pub struct Owner {
 ///     let _running = system.serve(services)?;
 ///     // No commit completes before this check has passed.
 ///     store.meet(&system).await?;
-///     // A member that was unreachable may still report lost state.
+///     // Exit if a write fails, or if a member that was unreachable reports lost state.
 ///     Err(store.watch(&system).await.into())
 /// }
 /// ```
@@ -110,13 +115,17 @@ impl Store {
             }
             Err(error) => return Err(StoreError::open(&path, error)),
         };
-        Ok(Self(Arc::new(Inner {
+        Ok(Self::new(path, owner, file, label))
+    }
+
+    fn new(path: PathBuf, owner: Owner, file: File, label: Label) -> Self {
+        Self(Arc::new(Inner {
             check: Check::new(NodeId::new(owner.member)),
             path,
             owner,
             file: Arc::new(file),
             label: Mutex::new(label),
-        })))
+        }))
     }
 
     /// Returns the table. Its commits are written after [`start`](Self::start), and complete after [`meet`](Self::meet).

@@ -1,16 +1,21 @@
 //! The thread that writes a file, with group commit.
 
+use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
 use std::thread::{self, JoinHandle};
 use std::{io, iter};
 
 use redb::Database;
+use tokio::sync::watch;
 
 use super::schema::{LABEL, RECORDS};
 use crate::{Batch, BoxError, Completion, Durable};
 
 /// The maximum number of requests that share one `fsync`.
 const MAX_GROUP_SIZE: usize = 1024;
+
+/// The maximum number of changes that a transaction applies in the order of the calls.
+const MAX_UNSORTED_CHANGES: usize = 1 << 14;
 
 /// A handle to the writer thread. Dropping it waits until the queue is written.
 #[derive(Debug)]
@@ -20,6 +25,8 @@ pub(super) struct Writer {
     /// The thread's end of the queue, until the thread starts.
     receiver: Mutex<Option<mpsc::Receiver<Request>>>,
     thread: OnceLock<JoinOnDrop>,
+    /// The cause of the failed write, if any. The thread sets it before it fails any request.
+    failure: watch::Sender<Option<String>>,
 }
 
 #[derive(Debug)]
@@ -37,6 +44,7 @@ impl Writer {
             queue,
             receiver: Mutex::new(Some(receiver)),
             thread: OnceLock::new(),
+            failure: watch::Sender::new(None),
         }
     }
 
@@ -45,7 +53,8 @@ impl Writer {
         let mut receiver = self.receiver.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(receiver) = receiver.take() {
             let builder = thread::Builder::new().name("gorums-store".to_owned());
-            let thread = builder.spawn(move || run(&database, &receiver))?;
+            let failure = self.failure.clone();
+            let thread = builder.spawn(move || run(&database, &receiver, &failure))?;
             self.thread.get_or_init(|| JoinOnDrop(Some(thread)));
         }
         Ok(())
@@ -67,6 +76,17 @@ impl Writer {
         self.send(Request::Release);
     }
 
+    /// Waits until a write has failed, and returns the cause.
+    pub(super) async fn failure(&self) -> String {
+        let mut failure = self.failure.subscribe();
+        // The channel cannot close, because `self` has a sender.
+        let cause = failure.wait_for(Option::is_some).await;
+        cause
+            .ok()
+            .and_then(|cause| cause.clone())
+            .unwrap_or_default()
+    }
+
     fn send(&self, request: Request) {
         // After a failed write the queue is closed, and dropping the request fails it.
         let _ = self.queue.send(request);
@@ -74,14 +94,20 @@ impl Writer {
 }
 
 /// Serves the queue until it closes or a write fails.
-fn run(database: &Database, queue: &mpsc::Receiver<Request>) {
+fn run(
+    database: &Database,
+    queue: &mpsc::Receiver<Request>,
+    failure: &watch::Sender<Option<String>>,
+) {
     let mut is_released = false;
     let mut durable = Vec::new();
     for first in queue {
         let queued = iter::once(first).chain(queue.try_iter());
         let group: Vec<Request> = queued.take(MAX_GROUP_SIZE).collect();
-        if let Err(error) = write(database, &group) {
+        let written = panic::catch_unwind(AssertUnwindSafe(|| write(database, &group)));
+        if let Err(error) = written.unwrap_or_else(|_| Err("redb panicked".into())) {
             tracing::error!(name: "disk_failed", "cannot write to the disk: {error}");
+            failure.send_replace(Some(error.to_string()));
             return;
         }
         for request in group {
@@ -99,7 +125,7 @@ fn run(database: &Database, queue: &mpsc::Receiver<Request>) {
 
 /// Writes a group in one durable transaction.
 fn write(database: &Database, group: &[Request]) -> Result<(), BoxError> {
-    let mut changes = Vec::new();
+    let mut changes: Vec<&(Vec<u8>, _)> = Vec::new();
     let mut label = None;
     for request in group {
         match request {
@@ -111,6 +137,11 @@ fn write(database: &Database, group: &[Request]) -> Result<(), BoxError> {
     // `Disk::ready` queues an empty batch, which should not cost an `fsync`.
     if changes.is_empty() && label.is_none() {
         return Ok(());
+    }
+    // redb 2.6 overflows a 16-bit count if one transaction appends that many keys to the page of a large value. In descending
+    // order, it appends at most one. The sort is stable, so the last change of a key still wins.
+    if changes.len() > MAX_UNSORTED_CHANGES {
+        changes.sort_by(|(left, _), (right, _)| right.cmp(left));
     }
     let transaction = database.begin_write()?;
     let mut records = transaction.open_table(RECORDS)?;
