@@ -3,7 +3,7 @@
 //! | Used by | Modules |
 //! |---|---|
 //! | programs | `program`, [`cluster`], [`member`], `serve`, [`peer`], [`prompt`] |
-//! | tests | `workload`, `processes`, `keeping`, `run` |
+//! | tests | `workload`, `processes`, `keeping`, `runbook`, `run` |
 
 pub mod cluster;
 #[cfg(all(feature = "testing", unix))]
@@ -17,6 +17,8 @@ pub mod program;
 pub mod prompt;
 #[cfg(feature = "testing")]
 pub mod run;
+#[cfg(all(feature = "testing", unix))]
+pub mod runbook;
 #[cfg(feature = "store")]
 pub mod serve;
 #[cfg(feature = "testing")]

@@ -1,6 +1,7 @@
 //! The command line that the examples share.
 
 use std::io;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use crate::peer::{self, Peer, PeerList};
 use crate::prompt::PromptError;
 use crate::serve::{Origin, Protocol, Serve, ServeError};
 
-/// Arguments that select an in-process cluster with a client, a single replica, or a client alone.
+/// Arguments that select an in-process cluster with a client, a single replica, a client alone, or a restore.
 #[derive(Debug, clap::Args)]
 pub struct Program {
     /// Number of replicas to start if no subcommand is given
@@ -48,6 +49,14 @@ enum Mode {
         /// Comma-separated ids and addresses of the replicas
         #[arg(long, value_name = "ID=HOST:PORT,...", required = true)]
         peers: Vec<PeerList>,
+    },
+    /// Make the files of a backup accept each other; the members forget what they did after their copies were made
+    ///
+    /// This changes the files, so run it on a copy of the backup. docs/runbook.md has the whole procedure.
+    Restore {
+        /// The files of all members
+        #[arg(value_name = "FILE", required = true)]
+        files: Vec<PathBuf>,
     },
 }
 
@@ -88,6 +97,10 @@ impl Program {
                 eprintln!("{}: {error}", protocol.name);
                 if let ProgramError::Serve(ServeError::Store(StoreError::Lost { .. })) = error {
                     eprintln!("If no quorum ever included this member, start it once with --new.");
+                    eprintln!(
+                        "To return all members to a backup, see `{} restore --help`.",
+                        protocol.name
+                    );
                 }
                 ExitCode::FAILURE
             }
@@ -126,6 +139,22 @@ impl Program {
                 let peers: Vec<Peer> = peers.into_iter().flatten().collect();
                 run_client(&peers)
             }
+            Some(Mode::Restore { files }) => Ok(restore(protocol, &files)),
+        }
+    }
+}
+
+/// Prepares the files of a backup, and prints the outcome.
+fn restore(protocol: Protocol, files: &[PathBuf]) -> ExitCode {
+    match gorums_store::restore(protocol.name, files) {
+        Ok(accepted) => {
+            accepted.iter().for_each(|copy| println!("{copy}"));
+            println!("the files are ready");
+            ExitCode::SUCCESS
+        }
+        Err(error) => {
+            eprintln!("{}: {error}", protocol.name);
+            ExitCode::FAILURE
         }
     }
 }

@@ -130,7 +130,7 @@ pub enum ServeError {
 }
 
 impl Serve {
-    /// Serves until SIGINT or SIGTERM. `replica` builds the member's services.
+    /// Serves until SIGINT, SIGTERM or a failed write. `replica` builds the member's services.
     ///
     /// # Errors
     ///
@@ -195,7 +195,7 @@ impl Serve {
         println!("member {id} is serving on {}", bound.unwrap_or(given));
         tokio::select! {
             () = stop => Ok(running.stop().await?),
-            lost = store.watch(&system) => Err(lost.into()),
+            error = store.watch(&system) => Err(error.into()),
         }
     }
 }

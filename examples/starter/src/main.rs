@@ -86,6 +86,12 @@ enum Command {
     Read,
     /// Replace the value
     Write { value: String },
+    /// Make the files of a backup accept each other; this changes them, so run it on a copy of the backup
+    Restore {
+        /// The files of all peers
+        #[arg(value_name = "FILE", required = true)]
+        files: Vec<PathBuf>,
+    },
 }
 
 #[tokio::main]
@@ -135,6 +141,12 @@ async fn run(Arguments { options, command }: Arguments) -> Result<(), Box<dyn Er
             let mut client = Client::connect(&options).await?;
             client.write(value).await?;
             client.shutdown().await;
+        }
+        Command::Restore { files } => {
+            for accepted in gorums_store::restore(peer::SYSTEM, files)? {
+                println!("{accepted}");
+            }
+            println!("the files are ready");
         }
     }
     Ok(())

@@ -12,6 +12,9 @@ use crate::Options;
 use crate::register::register_gorums::RegisterReplicaServer;
 use crate::replica::Replica;
 
+/// The kind of system, which each file records.
+pub const SYSTEM: &str = "starter";
+
 /// Runs peer `id` until `stop` completes.
 pub async fn serve(
     id: u32,
@@ -22,7 +25,7 @@ pub async fn serve(
 ) -> Result<(), Box<dyn Error>> {
     fs::create_dir_all(dir).map_err(|error| format!("cannot create {}: {error}", dir.display()))?;
     let owner = Owner {
-        system: "starter",
+        system: SYSTEM,
         member: id,
         founders: Vec::new(),
         replacement: "run `read` while all other peers are up, and then replace this peer in every --peers list with one \
@@ -55,7 +58,8 @@ pub async fn serve(
     println!("peer {id} serves");
     tokio::select! {
         () = stop => {}
-        lost = store.watch(&system) => return Err(lost.into()),
+        // A write has failed, or the file is outdated. Exit, so that a supervisor notices.
+        error = store.watch(&system) => return Err(error.into()),
     }
     // Let the calls in flight finish.
     Ok(running.stop().await?)

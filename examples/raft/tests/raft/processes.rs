@@ -2,6 +2,7 @@
 
 use gorums_faults::Failure;
 use harness::processes::Processes;
+use harness::runbook::Runbook;
 use harness::workload::Workload;
 
 use crate::registers::Registers;
@@ -20,4 +21,25 @@ async fn the_map_is_linearizable_while_processes_are_killed_and_stopped() -> Res
     };
     let client = |manager| Registers::new(&manager);
     servers.trial(SECONDS, workload.clients(client)).await
+}
+
+const RUNBOOK: Runbook<'_> = Runbook {
+    binary: env!("CARGO_BIN_EXE_raft"),
+    write: "put k",
+    read: "get k",
+};
+
+#[test]
+fn backup_is_restored_as_the_runbook_says() -> Result<(), Failure> {
+    RUNBOOK.restores_a_backup()
+}
+
+#[test]
+fn member_exits_after_a_failed_write() -> Result<(), Failure> {
+    RUNBOOK.exits_after_a_failed_write()
+}
+
+#[test]
+fn copies_made_one_at_a_time_are_restored() -> Result<(), Failure> {
+    RUNBOOK.restores_copies_made_one_at_a_time()
 }

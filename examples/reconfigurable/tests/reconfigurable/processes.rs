@@ -2,6 +2,7 @@
 
 use gorums_faults::Failure;
 use harness::processes::Processes;
+use harness::runbook::Runbook;
 
 use crate::adversary::ALL;
 use crate::registers::{NODES, clients, workload};
@@ -20,4 +21,20 @@ async fn the_register_is_atomic_while_processes_are_killed_and_stopped() -> Resu
             .await?;
     }
     Ok(())
+}
+
+const RUNBOOK: Runbook<'_> = Runbook {
+    binary: env!("CARGO_BIN_EXE_reconfigurable"),
+    write: "write",
+    read: "read",
+};
+
+#[test]
+fn backup_is_restored_as_the_runbook_says() -> Result<(), Failure> {
+    RUNBOOK.restores_a_backup()
+}
+
+#[test]
+fn member_exits_after_a_failed_write() -> Result<(), Failure> {
+    RUNBOOK.exits_after_a_failed_write()
 }

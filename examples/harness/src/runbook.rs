@@ -1,0 +1,261 @@
+//! Follows the procedures of `docs/runbook.md` with real processes. The shell commands come from that page.
+
+use std::io::{self, BufRead, BufReader};
+use std::process::{Command, Output, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::Duration;
+
+use gorums_faults::Failure;
+use gorums_faults::processes::Process;
+use tempfile::TempDir;
+
+use crate::run::run_in;
+
+const PAGE: &str = include_str!("../../../docs/runbook.md");
+
+const IDS: [u32; 3] = [1, 2, 3];
+
+const PEERS: &str = "1=unix:1.sock,2=unix:2.sock,3=unix:3.sock";
+
+const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// A program under test, and the client commands that exercise its state.
+#[derive(Clone, Copy, Debug)]
+pub struct Runbook<'a> {
+    /// The path of the executable.
+    pub binary: &'a str,
+    /// A command that writes the value that follows it.
+    pub write: &'a str,
+    /// A command that prints that value.
+    pub read: &'a str,
+}
+
+impl Runbook<'_> {
+    /// Checks the backup, the restore and its undoing, and that no step overwrites a file when it is repeated.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn restores_a_backup(self) -> Result<(), Failure> {
+        let site = Site::new(self)?;
+        let members = site.start_all("old")?;
+        site.write("saved")?;
+        drop(members);
+        for id in IDS {
+            site.run(site.back_up, id)?;
+        }
+        let members = site.start_all("old")?;
+        site.write("discarded")?;
+        contains(&site.run(site.prepare, 1)?, "the files are ready")?;
+        drop(members);
+        let members = site.install_and_start()?;
+        site.expect("saved")?;
+        site.write("continued")?;
+        drop(members);
+
+        for step in [site.back_up, site.prepare, site.install] {
+            contains(&failure(site.run(step, 1))?, "exists")?;
+        }
+        let _members = site.start_all("old")?;
+        site.expect("discarded")
+    }
+
+    /// Checks that copies from different times are accepted, and that a later loss of state is still detected.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn restores_copies_made_one_at_a_time(self) -> Result<(), Failure> {
+        let site = Site::new(self)?;
+        // The copy of a member that has missed all writes would be empty, and refused.
+        let mut members = site.start_all("old")?;
+        for absent in [2, 0] {
+            members[absent].kill()?;
+            site.write("saved")?;
+            members[absent].start()?;
+        }
+        for (id, member) in IDS.into_iter().zip(&mut members) {
+            member.kill()?;
+            site.run(site.back_up, id)?;
+            member.start()?;
+        }
+        let output = site.run(site.prepare, 1)?;
+        contains(&output, "members 2, 3 had seen a later state of member 1")?;
+        drop(members);
+        let mut members = site.install_and_start()?;
+        site.expect("saved")?;
+        site.write("continued")?;
+
+        members[0].kill()?;
+        for dir in ["empty", "backup dir/1"] {
+            let mut member = site.shell(&format!("exec {}", site.serve), 1);
+            member.env("NEW_DIR", dir);
+            if Process::new(member).start().is_ok() {
+                return Err(format!("member 1 started in {dir}").into());
+            }
+        }
+        site.expect("continued")
+    }
+
+    /// Checks that a member exits with the cause when a write fails, and starts with the same file once the cause is gone.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn exits_after_a_failed_write(self) -> Result<(), Failure> {
+        let site = Site::new(self)?;
+        // Member 3 stays down, so every write reaches member 1.
+        let mut other = site.member("old", 2);
+        other.start()?;
+        // 4 MiB, in blocks of 512 bytes. With the signal ignored, growing the file fails as on a full disk.
+        let limited = format!("trap '' XFSZ; ulimit -f 8192; exec {}", site.serve);
+        let mut member = site.shell(&limited, 1);
+        member.env("NEW_DIR", "old dir 1");
+        let mut member = member
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()?;
+        let stdout = member.stdout.take().ok_or("the output is not piped")?;
+        let mut stdout = BufReader::new(stdout);
+        stdout.read_line(&mut String::new())?;
+        let (running, exit) = mpsc::channel::<()>();
+        thread::spawn(move || {
+            // The output ends when the process exits.
+            let _ = io::copy(&mut stdout, &mut io::sink());
+            drop(running);
+        });
+
+        let first = site.write("saved");
+        // A log outgrows the limit with the first values, and a register with the last. Some protocols limit a value to 1 MiB.
+        let sizes = [900_000, 900_000, 900_000, 900_000, 2_200_000];
+        let _ = sizes
+            .iter()
+            .try_for_each(|size| site.write(&"x".repeat(*size)));
+        if exit.recv_timeout(EXIT_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
+            member.kill()?;
+        }
+        let output = member.wait_with_output()?;
+        first?;
+        let stderr = String::from_utf8(output.stderr)?;
+        contains(&stderr, "1.redb: I/O error: File too large")?;
+        if output.status.code() != Some(1) {
+            return Err(format!("member 1 ended with {}: {stderr}", output.status).into());
+        }
+        let mut member = site.member("old", 1);
+        member.start()?;
+        site.write("continued")
+    }
+}
+
+/// A directory with three members, and the commands of the page.
+struct Site<'a> {
+    runbook: Runbook<'a>,
+    root: TempDir,
+    back_up: &'static str,
+    prepare: &'static str,
+    install: &'static str,
+    serve: &'static str,
+}
+
+impl<'a> Site<'a> {
+    fn new(runbook: Runbook<'a>) -> Result<Self, Failure> {
+        let mut sections = PAGE.split("\n## ");
+        let section = sections.find(|section| section.starts_with("Backup and restore"));
+        let blocks = section.unwrap_or_default().split("```sh").skip(1);
+        let blocks = blocks.filter_map(|block| Some(block.split_once("```")?.0.trim()));
+        let [back_up, prepare, install, serve] = blocks.collect::<Vec<_>>()[..] else {
+            return Err("expected four shell blocks: back up, prepare, install, serve".into());
+        };
+        Ok(Self {
+            runbook,
+            root: tempfile::tempdir()?,
+            back_up,
+            prepare,
+            install,
+            serve,
+        })
+    }
+
+    /// Returns a shell with the page's variables for member `id`. The spaces in them test the quoting.
+    fn shell(&self, script: &str, id: u32) -> Command {
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-c", script])
+            .current_dir(self.root.path())
+            .env("LC_ALL", "C")
+            .env("PROGRAM", self.runbook.binary)
+            .env("ID", id.to_string())
+            .env("PEERS", PEERS)
+            .env("DIR", format!("old dir {id}"))
+            .env("BACKUP", "backup dir")
+            .env("WORK", "work dir")
+            .env("NEW_DIR", format!("new dir {id}"));
+        shell
+    }
+
+    /// Runs a step, and returns its standard output.
+    fn run(&self, script: &str, id: u32) -> Result<String, Failure> {
+        stdout(self.shell(script, id).output()?)
+    }
+
+    /// Returns a member that uses its "old" or its "new" directory.
+    fn member(&self, age: &str, id: u32) -> Process {
+        let mut member = self.shell(&format!("exec {}", self.serve), id);
+        member.env("NEW_DIR", format!("{age} dir {id}"));
+        Process::new(member)
+    }
+
+    fn start_all(&self, age: &str) -> io::Result<[Process; 3]> {
+        let mut members = IDS.map(|id| self.member(age, id));
+        for member in &mut members {
+            member.start()?;
+        }
+        Ok(members)
+    }
+
+    fn install_and_start(&self) -> Result<[Process; 3], Failure> {
+        for id in IDS {
+            self.run(self.install, id)?;
+        }
+        Ok(self.start_all("new")?)
+    }
+
+    fn client(&self, command: &str) -> Result<String, Failure> {
+        let arguments = ["client", "--peers", PEERS, "--timeout", "10000"];
+        let binary = self.runbook.binary;
+        stdout(run_in(self.root.path(), binary, &arguments, command)?)
+    }
+
+    fn write(&self, value: &str) -> Result<(), Failure> {
+        let command = format!("{} {value}\n", self.runbook.write);
+        self.client(&command).map(drop)
+    }
+
+    fn expect(&self, value: &str) -> Result<(), Failure> {
+        let command = format!("{}\n", self.runbook.read);
+        contains(&self.client(&command)?, value)
+    }
+}
+
+/// Returns the standard output of a process that succeeded, or its standard error as an error.
+fn stdout(output: Output) -> Result<String, Failure> {
+    if !output.status.success() {
+        return Err(String::from_utf8(output.stderr)?.into());
+    }
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+fn failure(result: Result<String, Failure>) -> Result<String, Failure> {
+    match result {
+        Ok(_) => Err("a repeated step succeeded".into()),
+        Err(error) => Ok(error.to_string()),
+    }
+}
+
+fn contains(text: &str, part: &str) -> Result<(), Failure> {
+    if !text.contains(part) {
+        return Err(format!("{part:?} is not in {text:?}").into());
+    }
+    Ok(())
+}
