@@ -3,7 +3,7 @@
 //! | Used by | Modules |
 //! |---|---|
 //! | programs | `program`, [`cluster`], [`member`], `serve`, [`peer`], [`prompt`] |
-//! | tests | `workload`, `flaws`, `processes`, `keeping`, `run` |
+//! | tests | `workload`, `flaws`, `processes`, `keeping`, `run`, `runbook` |
 
 pub mod cluster;
 #[cfg(feature = "testing")]
@@ -19,6 +19,8 @@ pub mod program;
 pub mod prompt;
 #[cfg(feature = "testing")]
 pub mod run;
+#[cfg(all(feature = "testing", unix))]
+pub mod runbook;
 #[cfg(feature = "store")]
 pub mod serve;
 #[cfg(feature = "testing")]

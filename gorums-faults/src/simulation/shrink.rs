@@ -145,7 +145,28 @@ fn minimize<T: Clone>(mut items: Vec<T>, mut fails: impl FnMut(&[T]) -> bool) ->
 
 #[cfg(test)]
 mod tests {
-    use super::minimize;
+    use super::super::plan::Settings;
+    use super::*;
+
+    #[test]
+    fn faults_that_only_change_the_timing_are_removed() {
+        let settings = Settings::new(3, 1);
+        let plans = (0..20).map(|seed| Plan::draw(&settings, seed));
+        for original in plans.filter(|plan| plan.episodes.len() > 2 * FEW_FAULTS) {
+            let needed = original.episodes.last().unwrap().seed;
+            let mut plan = original.clone();
+            shrink(&mut plan, false, &mut |plan| {
+                // Removing any fault spoils the timing of the original run. One other seed in four has a lucky timing.
+                let is_lucky = match plan.noise == original.noise {
+                    true => plan.episodes.len() == original.episodes.len(),
+                    false => plan.noise % 4 == 0,
+                };
+                let has_cause = plan.episodes.iter().any(|it| it.seed == needed);
+                (is_lucky && has_cause).then_some(Duration::ZERO)
+            });
+            assert_eq!(plan.episodes.len(), 1, "seed {}", plan.seed);
+        }
+    }
 
     #[test]
     fn only_the_needed_items_remain() {
