@@ -179,7 +179,12 @@ impl<'a> Excerpt<'a> {
             let indices = self.causes.events_in(step).to_vec();
             // Where the messages of these steps went explains as much as their causes.
             let shows_sends = distance == 0 || indices.iter().any(|it| self.landmarks.contains(it));
-            for index in indices {
+            let is_answered = |excerpt: &Self, request| {
+                indices
+                    .iter()
+                    .any(|it| excerpt.causes.origin(*it) == Some(request))
+            };
+            for &index in &indices {
                 let origin = self.causes.origin(index);
                 match (&self.events[index].1, origin) {
                     (Event::Send { .. }, _) if shows_sends => {
@@ -191,6 +196,10 @@ impl<'a> Excerpt<'a> {
                     (Event::Invoke { .. } | Event::Return { .. }, _)
                         if matches!(step.1, Host::Client(_)) && !self.is_culprit(index) =>
                     {
+                        continue;
+                    }
+                    // A request that is answered at once matters only if its reply does.
+                    (Event::Arrive { .. }, _) if !shows_sends && is_answered(self, index) => {
                         continue;
                     }
                     (Event::Arrive { .. }, _) => {}
