@@ -8,6 +8,7 @@ use gorums_runtime::testing::{self, Systems};
 use gorums_runtime::{Backoff, Manager, NodeId, Server, System};
 
 use crate::disk::{Disk, SimulatedDisk};
+use crate::host::Host;
 use crate::lockstep;
 
 const CLIENT_ID_OFFSET: u32 = 1000;
@@ -60,7 +61,10 @@ impl Cluster {
             n,
             lockstep::start_process,
             |_, builder| builder.manager(|manager| manager.backoff(backoff())),
-            move |system| replica(system, disk(&opened, system.id()).open()),
+            move |system| {
+                let (id, disk) = (system.id().get(), disk(&opened, system.id()).open());
+                lockstep::with_facts(Host::Replica(id), || replica(system, disk))
+            },
         );
         Ok(Self {
             systems: systems.await?,

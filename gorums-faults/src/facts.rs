@@ -3,7 +3,10 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::fmt::{self, Debug, Display, Formatter};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
+
+use gorums_runtime::facts::Statement;
 
 use crate::seeds::Failure;
 use crate::text::{escape, shorten};
@@ -63,6 +66,50 @@ impl Facts {
                 subject: entry.key().clone(),
                 claims: [entry.get().clone(), claim(value)],
             })),
+        }
+    }
+}
+
+/// The facts of the clusters in a scripted test. A statement does not name its cluster, so it is checked only if there
+/// is just one.
+#[derive(Default)]
+pub(crate) struct ClusterFacts {
+    /// A token for each cluster that was ever started.
+    clusters: Vec<Weak<()>>,
+    facts: Option<Facts>,
+    pub(crate) disagreement: Option<Failure>,
+}
+
+impl ClusterFacts {
+    pub(crate) fn add_cluster(&mut self, token: &Arc<()>) {
+        let is_alone = self.clusters.iter().all(|other| other.strong_count() == 0);
+        self.facts = is_alone.then(Facts::default);
+        self.clusters.push(Arc::downgrade(token));
+    }
+
+    /// Returns the number of the latest cluster.
+    pub(crate) fn current(&self) -> usize {
+        self.clusters.len()
+    }
+
+    /// Checks the statements of a step that began when `cluster` was the latest.
+    pub(crate) fn check(
+        &mut self,
+        cluster: usize,
+        author: impl Display,
+        now: Duration,
+        statements: Vec<Statement>,
+    ) {
+        let is_current = cluster == self.current();
+        let Some(facts) = self.facts.as_mut().filter(|_| is_current) else {
+            return;
+        };
+        for statement in statements {
+            if let Statement::Fact { name, key, value } = statement
+                && let Err(failure) = facts.state(&author, now, subject(name, &key), value)
+            {
+                self.disagreement.get_or_insert(failure);
+            }
         }
     }
 }

@@ -4,17 +4,17 @@ use std::cell::RefCell;
 use std::fmt::Display;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use gorums_runtime::NodeId;
-use gorums_runtime::facts::{self, Statement};
+use gorums_runtime::facts;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use crate::executor::{Clock, Executor, Executors, MainFuture, capture, ensure_hook};
-use crate::facts::{Facts, subject};
+use crate::facts::ClusterFacts;
 use crate::host::Host;
 use crate::seeds::Failure;
 use crate::watchdog::Watchdog;
@@ -34,10 +34,11 @@ thread_local! {
 struct Spawner {
     executors: Executors,
     start: Instant,
+    /// The time of the current step.
+    now: Duration,
     seed: u64,
     started: Vec<Process>,
-    /// A token for each cluster that has started since the last step.
-    clusters: Vec<Weak<()>>,
+    facts: ClusterFacts,
     waker: Waker,
 }
 
@@ -53,8 +54,8 @@ struct Process {
 /// # Errors
 ///
 /// If the test fails, a replica of a [`Cluster`](crate::Cluster) panics, a [fact](gorums_runtime::facts) has two values,
-/// or a tokio runtime cannot be created. Each cluster starts without facts. If two clusters exist at once, their facts
-/// are not checked.
+/// or a tokio runtime cannot be created. Facts are checked from the start of a cluster until the start of the next, and
+/// not at all if two clusters overlap.
 pub fn simulate<T>(simulation: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let mut output = None;
     run(Box::pin(async { output = Some(simulation.await) }))?;
@@ -66,9 +67,28 @@ pub(crate) fn start_cluster(seed: u64) -> Arc<()> {
     let token = Arc::new(());
     with_spawner(|spawner| {
         spawner.seed = seed;
-        spawner.clusters.push(Arc::downgrade(&token));
+        spawner.facts.add_cluster(&token);
     });
     token
+}
+
+/// Runs code of `author`, and checks the facts that it states. [`simulate`] reports a disagreement after the step.
+pub(crate) fn with_facts<T>(author: impl Display, run: impl FnOnce() -> T) -> T {
+    let Some(cluster) = with_spawner(|spawner| spawner.facts.current()) else {
+        return run();
+    };
+    let (output, statements) = facts::collect(run);
+    with_spawner(|spawner| {
+        let now = spawner.now;
+        spawner.facts.check(cluster, author, now, statements);
+    });
+    output
+}
+
+fn verdict() -> Result<(), Failure> {
+    with_spawner(|spawner| spawner.facts.disagreement.take())
+        .flatten()
+        .map_or(Ok(()), Err)
 }
 
 /// Starts a process that lives as long as the returned handle. Returns `None` outside [`simulate`].
@@ -117,9 +137,10 @@ fn run(mut test: Pin<Box<dyn Future<Output = ()> + '_>>) -> Result<(), Failure> 
     SPAWNER.set(Some(Spawner {
         executors,
         start,
+        now: Duration::ZERO,
         seed: 0,
         started: Vec::new(),
-        clusters: Vec::new(),
+        facts: ClusterFacts::default(),
         waker,
     }));
     let mut processes = Processes(Vec::new());
@@ -133,7 +154,7 @@ fn run(mut test: Pin<Box<dyn Future<Output = ()> + '_>>) -> Result<(), Failure> 
         }
     }));
     let Some(seed) = cluster_seed else {
-        return Ok(());
+        return verdict();
     };
     let mut test = MainFuture::new(test);
     let result = processes.run(&main, &mut test, &Watchdog::exit_on_hang(seed));
@@ -149,17 +170,12 @@ impl Processes {
         watchdog: &Watchdog,
     ) -> Result<(), Failure> {
         let mut now = main.local_now();
-        let mut referee = Referee::default();
         loop {
             for step in 0..MAX_STEPS_PER_TICK {
                 watchdog.feed();
-                let ((), statements) = facts::collect(|| main.step_with(now, &mut || test.poll()));
-                let clusters = with_spawner(|spawner| std::mem::take(&mut spawner.clusters));
-                match clusters.filter(|clusters| !clusters.is_empty()) {
-                    // The statements may be about the previous cluster or the new one.
-                    Some(clusters) => referee.restart(clusters),
-                    None => referee.check("the test", now, statements)?,
-                }
+                with_spawner(|spawner| spawner.now = now);
+                with_facts("the test", || main.step_with(now, &mut || test.poll()));
+                verdict()?;
                 if test.output.is_some() {
                     return Ok(());
                 }
@@ -179,8 +195,8 @@ impl Processes {
                 for process in &self.0 {
                     if step == 0 || process.executor.is_woken() {
                         let step = || capture(process.host, || process.executor.step(now));
-                        let (result, statements) = facts::collect(step);
-                        referee.check(process.host, now, statements)?;
+                        let result = with_facts(process.host, step);
+                        verdict()?;
                         result?;
                     }
                 }
@@ -190,36 +206,5 @@ impl Processes {
             }
             now += TICK;
         }
-    }
-}
-
-/// Checks the facts of the only cluster. A statement does not say to which of several clusters it belongs.
-#[derive(Default)]
-struct Referee {
-    clusters: Vec<Weak<()>>,
-    facts: Option<Facts>,
-}
-
-impl Referee {
-    fn restart(&mut self, started: Vec<Weak<()>>) {
-        self.clusters.extend(started);
-        self.clusters.retain(|cluster| cluster.strong_count() > 0);
-        self.facts = (self.clusters.len() == 1).then(Facts::default);
-    }
-
-    fn check(
-        &mut self,
-        author: impl Display,
-        now: Duration,
-        statements: Vec<Statement>,
-    ) -> Result<(), Failure> {
-        for statement in statements {
-            if let (Some(facts), Statement::Fact { name, key, value }) =
-                (&mut self.facts, statement)
-            {
-                facts.state(&author, now, subject(name, &key), value)?;
-            }
-        }
-        Ok(())
     }
 }

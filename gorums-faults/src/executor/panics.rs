@@ -3,10 +3,11 @@
 use std::any::Any;
 use std::cell::Cell;
 use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
-use std::sync::{Arc, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::{ptr, thread};
 
 use crate::seeds;
+use crate::sync::lock;
 
 thread_local! {
     static IS_CAPTURING: Cell<bool> = const { Cell::new(false) };
@@ -15,9 +16,8 @@ thread_local! {
 
 type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
 
-/// The hook that was installed last. Inspecting the process's hook removes it for a moment, so [`capture`] holds a read
-/// lock.
-static INSTALLED: RwLock<Option<Installed>> = RwLock::new(None);
+/// The hook that was installed last.
+static INSTALLED: Mutex<Option<Installed>> = Mutex::new(None);
 
 /// The identity of a hook.
 struct Installed {
@@ -39,7 +39,6 @@ pub(crate) struct Panicked {
 /// Call [`ensure_hook`] first.
 pub(crate) fn capture<T>(process: impl ToString, run: impl FnOnce() -> T) -> Result<T, Panicked> {
     let was_capturing = IS_CAPTURING.replace(true);
-    let _installed = (!was_capturing).then(|| INSTALLED.read());
     let result = panic::catch_unwind(AssertUnwindSafe(run));
     IS_CAPTURING.set(was_capturing);
     let message = match (FIRST_PANIC.take(), result) {
@@ -54,12 +53,15 @@ pub(crate) fn capture<T>(process: impl ToString, run: impl FnOnce() -> T) -> Res
 }
 
 /// Installs the hook that [`capture`] needs, unless it is the current one. A test may replace it at any time.
+///
+/// Inspecting the hook removes it for an instant. A lock against other threads' steps would close that gap, but then one
+/// run that hangs would block the others, and their seeds would be blamed.
 pub(crate) fn ensure_hook() {
-    if thread::panicking() || IS_CAPTURING.get() {
+    if thread::panicking() {
         return;
     }
     let is_single = seeds::is_single();
-    let mut installed = INSTALLED.write().unwrap_or_else(PoisonError::into_inner);
+    let mut installed = lock(&INSTALLED);
     let address = |hook: &Hook| ptr::from_ref(&**hook).addr();
     let mut hook = panic::take_hook();
     let is_current = |it: &Installed| it.token.strong_count() > 0 && it.address == address(&hook);

@@ -24,6 +24,7 @@ use gorums_runtime::{Method, Server, System};
 
 use crate::clients::{Client, Clients, HistoryOf};
 use crate::disk::Disk;
+use crate::facts::Disagreement;
 use crate::fault::Fault;
 use crate::history::History;
 use crate::seeds::{self, Failure};
@@ -70,6 +71,8 @@ impl<C: Client> Simulation<C> {
     /// After the fault phase, that many replicas stay down, and the others must serve every client and every
     /// [kind](Clients::kinds) of operation. So clients must fail over to another replica. Then the same is required with
     /// all replicas, also if `failures` is 0.
+    ///
+    /// The replicas are crashed or isolated. If the simulation is [`without`](Self::without) both faults, they are isolated.
     #[must_use]
     pub fn tolerates(mut self, failures: u32) -> Self {
         self.settings.tolerated = Some(failures);
@@ -172,6 +175,10 @@ impl<C: Client> Simulation<C> {
             let plan = simulation.plan(seed)?;
             let run = simulation.run_plan(&plan, trace_level(), KindCheck::Warn);
             let history = run.result?;
+            if run.is_undecided {
+                lock(&summary).undecided += 1;
+                return Ok(());
+            }
             lock(&summary).add(
                 &plan,
                 &simulation.clients,
@@ -190,7 +197,7 @@ impl<C: Client> Simulation<C> {
             return println!("{summary}");
         };
         let rerun = |plan: &Plan, level| {
-            let run = simulation(seed).run_plan(plan, level, KindCheck::Skip);
+            let run = simulation(seed).run_plan(plan, level, KindCheck::Warn);
             (run.result.err(), run.trace)
         };
         let report = match simulation(seed).plan(seed) {
@@ -203,6 +210,9 @@ impl<C: Client> Simulation<C> {
     /// Runs one seed without shrinking, and returns the history of the clients' operations. If the environment variable
     /// `SEED` is set, it prints a trace, and writes a diagram if the run fails.
     ///
+    /// Unlike [`seeds`](Self::seeds), it checks the [progress](crate#progress) of each kind of operation only if the test
+    /// asks for that.
+    ///
     /// If the code under test blocks the thread for 30 s of real time (`HANG_SECONDS`), the process prints the seed and
     /// exits.
     ///
@@ -211,8 +221,13 @@ impl<C: Client> Simulation<C> {
     /// If a model or an invariant is violated, a [fact](gorums_runtime::facts) has two values, a replica or a client
     /// panics, the system does not recover in time, or a replica does not start.
     pub fn run(self, seed: u64) -> Result<History<C::Operation, C::Outcome>, Failure> {
-        let Run { result, trace, .. } =
-            self.run_plan(&self.plan(seed)?, trace_level(), KindCheck::Skip);
+        let run = self.run_plan(&self.plan(seed)?, trace_level(), KindCheck::Skip);
+        let Run { result, trace, .. } = run;
+        if run.is_undecided {
+            watchdog::report(&format!(
+                "warning: SEED={seed} lost too many operations to check its history"
+            ));
+        }
         if let Err(failure) = &result
             && seeds::is_single()
         {
@@ -256,14 +271,19 @@ impl<C: Client> Simulation<C> {
             &|environment| workload.run(environment).boxed_local(),
         );
         let mut warning = None;
-        if workload.has_passed() {
+        if workload.has_passed() && !result.as_ref().is_err_and(|it| it.is::<Disagreement>()) {
             warning = mem::replace(&mut result, Ok(())).err();
         }
-        let result = workload.check(result);
+        let mut result = workload.check(result);
+        let is_undecided = plan.is_extreme && result.as_ref().is_err_and(seeds::is_undecided);
+        if is_undecided {
+            result = Ok(workload.history());
+        }
         Run {
             result,
             trace,
             warning,
+            is_undecided,
         }
     }
 }
@@ -273,6 +293,8 @@ struct Run<C: Client> {
     trace: Trace,
     /// The failure of a check that the test has not asked for.
     warning: Option<Failure>,
+    /// Whether the run passes only because its plan is too [extreme](Plan::is_extreme) for the model.
+    is_undecided: bool,
 }
 
 fn trace_level() -> Level {

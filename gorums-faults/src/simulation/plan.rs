@@ -79,6 +79,8 @@ pub(super) struct Plan {
     pub(super) scale_factor: f64,
     /// The default length of the fault phase, in time scales.
     unrest_scales: f64,
+    /// Whether the faults are a chain or a storm. These lose so many operations that a model may be unable to decide.
+    pub(super) is_extreme: bool,
     /// Ordered by start, or in the order of their chain.
     pub(super) episodes: Vec<Episode>,
     /// The clients that shrinking has removed.
@@ -116,6 +118,7 @@ impl Plan {
             },
             scale_factor: pick(rng, scale_factors),
             unrest_scales: UNREST_SCALES,
+            is_extreme: false,
             episodes: Vec::new(),
             idle_clients: Vec::new(),
             deadline: Duration::MAX,
@@ -144,7 +147,7 @@ impl Plan {
         if storm.is_empty() {
             return;
         }
-        self.episodes = storm;
+        (self.episodes, self.is_extreme) = (storm, true);
         // A fast system has time for the most races.
         self.max_latency = MIN_LATENCY;
         self.max_commit_time = 2 * MIN_LATENCY;
@@ -158,7 +161,7 @@ impl Plan {
         if chain.is_empty() {
             return;
         }
-        self.episodes = chain;
+        (self.episodes, self.is_extreme) = (chain, true);
         self.unrest_scales = CHAIN_UNREST_SCALES;
         // Each fault must outlast the protocol's timeout, and the clients need not fill the time.
         self.scale_factor = self.scale_factor.clamp(0.25, 1.0);

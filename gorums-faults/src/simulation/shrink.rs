@@ -29,6 +29,13 @@ pub(super) fn shrink(plan: &mut Plan, removes_clients: bool, run: &mut Run<'_>) 
     let rng = &mut Rng::with_seed(plan.seed);
     let mut shrinker = Shrinker { plan, run, runs: 0 };
     shrinker.adopt(shrinker.plan.clone());
+    while let Some(tolerated @ 1..) = shrinker.plan.settings.tolerated {
+        let mut candidate = shrinker.plan.clone();
+        candidate.settings.tolerated = Some(tolerated - 1);
+        if !shrinker.adopt(candidate) {
+            break;
+        }
+    }
     loop {
         shrinker.remove_faults();
         if removes_clients && shrinker.remove_clients() {

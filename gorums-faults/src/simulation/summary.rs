@@ -6,8 +6,10 @@ use std::fmt::{self, Display, Formatter};
 use super::plan::Plan;
 use crate::clients::{Client, Clients, HistoryOf};
 use crate::seeds::Failure;
-use crate::text::escape_lines;
+use crate::text::{escape_lines, shorten};
 use crate::trace::Trace;
+
+const MAX_KINDS_CHARS: usize = 200;
 
 #[derive(Default)]
 pub(super) struct Summary {
@@ -21,8 +23,10 @@ pub(super) struct Summary {
     /// The number of runs with a warning, and the one with the smallest seed.
     warnings: usize,
     first_warning: Option<(u64, Failure)>,
-    /// The number of runs that did not check the progress with replicas down.
-    without_outage: usize,
+    /// The reason why some runs did not check the progress with replicas down.
+    without_outage: Option<&'static str>,
+    /// The number of further runs, whose histories the model could not decide.
+    pub(super) undecided: usize,
 }
 
 impl Summary {
@@ -43,8 +47,8 @@ impl Summary {
         );
         self.invoked += entries.len();
         self.has_checks |= clients.has_checks();
-        // With recovery, the run itself has checked the kinds.
-        for entry in entries.iter().filter(|_| !clients.checks_recovery) {
+        // A kind that is too rare to stall one run still shows here.
+        for entry in entries {
             if let Some(kind) = clients.kind(&entry.operation) {
                 *self.kinds.entry(kind).or_default() |= entry.returned.is_some();
             }
@@ -59,8 +63,11 @@ impl Summary {
                 self.first_warning = Some((plan.seed, warning));
             }
         }
-        let has_outage = clients.checks_recovery && plan.settings.tolerated.is_some();
-        self.without_outage += usize::from(!has_outage);
+        if !clients.checks_recovery {
+            self.without_outage = Some("the clients are `without_recovery`");
+        } else if plan.settings.tolerated.is_none() {
+            self.without_outage = Some("see `Simulation::tolerates`");
+        }
         let clocks = plan
             .clock_faults()
             .into_iter()
@@ -74,8 +81,8 @@ impl Summary {
     pub(super) fn warning(&self) -> Option<String> {
         if let Some((seed, failure)) = &self.first_warning {
             return Some(format!(
-                "some operations made no progress in {} of {} seeds. SEED={seed}: {}\n\
-                 Call `Simulation::tolerates` to fail such seeds, or exempt the operations with `Clients::kinds`.",
+                "{} of {} seeds failed in further operations after the last ones. SEED={seed}: {}\n\
+                 `Simulation::tolerates` makes such seeds fail the test, and `Clients::kinds` exempts operations that need not return.",
                 self.warnings,
                 self.returned.len(),
                 escape_lines(failure),
@@ -96,6 +103,9 @@ impl Display for Summary {
         let mut returned = self.returned.clone();
         returned.sort_unstable();
         let (seeds, hold) = match returned.len() {
+            0 if self.undecided > 0 => {
+                return f.write_str("all seeds were undecided, so nothing was checked");
+            }
             0 => return f.write_str("no seeds were run, so nothing was checked"),
             1 => ("1 seed".to_owned(), "holds"),
             count => (format!("{count} seeds"), "hold"),
@@ -104,7 +114,10 @@ impl Display for Summary {
         if total == 0 {
             write!(f, "{seeds} ran, but nothing was checked")?;
         } else if self.warning().is_some() {
-            write!(f, "{seeds} ran, but some operations made no progress")?;
+            write!(
+                f,
+                "{seeds} ran, but some operations failed (see the warning)"
+            )?;
         } else if self.has_checks {
             write!(f, "{seeds} {hold}")?;
         } else {
@@ -129,9 +142,27 @@ impl Display for Summary {
         } else {
             write!(f, "faults injected: {}", faults.join(", "))?;
         }
-        if self.without_outage > 0 {
-            f.write_str(
-                "\nprogress with replicas down was not checked; see `Simulation::tolerates`",
+        let kinds: Vec<_> = self.kinds.keys().map(String::as_str).collect();
+        match kinds[..] {
+            [] => {}
+            [kind] => write!(
+                f,
+                "\nall operations are of the kind `{kind}`; `Clients::kinds` can tell them apart"
+            )?,
+            _ => write!(
+                f,
+                "\nkinds of operations: {}",
+                shorten(&kinds.join(", "), MAX_KINDS_CHARS)
+            )?,
+        }
+        if let Some(reason) = self.without_outage {
+            write!(f, "\nprogress with replicas down was not checked; {reason}")?;
+        }
+        if self.undecided > 0 {
+            write!(
+                f,
+                "\nother seeds that lost too many operations to be checked: {}",
+                self.undecided
             )?;
         }
         Ok(())

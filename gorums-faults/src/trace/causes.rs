@@ -15,14 +15,14 @@ pub(super) struct Causes {
     /// The send of each arrival, the start of each finished commit, the request's arrival for each reply, and the
     /// invocation of each return.
     origins: Vec<Option<usize>>,
-    /// The arrival of each send.
-    arrivals: BTreeMap<usize, usize>,
+    /// The arrival of each send, and the end of each commit.
+    ends: BTreeMap<usize, usize>,
     steps: BTreeMap<Step, Vec<usize>>,
 }
 
 impl Causes {
     pub(super) fn new(events: &[(Duration, Event)]) -> Self {
-        let (mut origins, mut arrivals) = (Vec::new(), BTreeMap::new());
+        let (mut origins, mut ends) = (Vec::new(), BTreeMap::new());
         let mut steps = BTreeMap::<_, Vec<_>>::new();
         let mut commits = BTreeMap::<_, VecDeque<_>>::new();
         let (mut requests, mut invocations) = (BTreeMap::new(), BTreeMap::new());
@@ -37,7 +37,7 @@ impl Causes {
                     requests.get(&(to, from, &message.call)).copied()
                 }
                 Event::Arrive { send, .. } => {
-                    arrivals.insert(*send, index);
+                    ends.insert(*send, index);
                     if let Event::Send { from, to, message } = &events[*send].1
                         && !message.is_reply
                     {
@@ -51,7 +51,9 @@ impl Causes {
                         pending.push_back(index);
                         None
                     } else {
-                        pending.pop_front()
+                        let start = pending.pop_front();
+                        ends.extend(start.map(|start| (start, index)));
+                        start
                     }
                 }
                 _ => None,
@@ -59,7 +61,7 @@ impl Causes {
         }
         Self {
             origins,
-            arrivals,
+            ends,
             steps,
         }
     }
@@ -69,9 +71,9 @@ impl Causes {
         self.origins[index]
     }
 
-    /// Returns the arrival of a message, unless it was lost.
-    pub(super) fn arrival(&self, send: usize) -> Option<usize> {
-        self.arrivals.get(&send).copied()
+    /// Returns the arrival of a message, or the end of a commit, if the trace has it.
+    pub(super) fn end(&self, start: usize) -> Option<usize> {
+        self.ends.get(&start).copied()
     }
 
     pub(super) fn events_in(&self, step: Step) -> &[usize] {

@@ -92,6 +92,21 @@ impl<'a> Diagram<'a> {
         culprits.contains(&index).then_some("related")
     }
 
+    /// Returns the label of a conflicting fact, which starts shortly before the two values differ.
+    fn distinguish(&self, value: &str) -> String {
+        let culprits = self.excerpt.culprits.iter();
+        let equal = culprits.filter_map(|index| match &self.excerpt.events[*index].1 {
+            Event::Fact { value: other, .. } => {
+                value.chars().zip(other.chars()).position(|(a, b)| a != b)
+            }
+            _ => None,
+        });
+        match equal.min().unwrap_or(0).saturating_sub(MAX_LABEL_CHARS / 3) {
+            0 => format!("states {value}"),
+            skipped => format!("states …{}", String::from_iter(value.chars().skip(skipped))),
+        }
+    }
+
     /// Draws an SVG element whose tooltip describes an event.
     fn shape(
         &self,
@@ -195,7 +210,7 @@ impl<'a> Diagram<'a> {
                 continue;
             };
             let (x, y, target) = (self.x(sent), self.y(*from), self.y(*to));
-            let (end_x, end_y, lost) = match self.excerpt.causes.arrival(index) {
+            let (end_x, end_y, lost) = match self.excerpt.causes.end(index) {
                 Some(arrival) => (self.x(self.excerpt.events[arrival].0), target, ""),
                 None if from < to => (x + 12, target - 24, " dropped"),
                 None => (x + 12, target + 24, " dropped"),
@@ -209,8 +224,11 @@ impl<'a> Diagram<'a> {
                 &class,
                 format_args!(r#"d="M{x} {y}L{end_x} {end_y}""#),
             )?;
-            if !message.is_reply && labelled.get(from).is_none_or(|edge| *edge <= x) {
-                let label = shorten(&message.method, MAX_LABEL_CHARS);
+            let request = self.excerpt.causes.origin(index);
+            let is_named = request.is_some_and(|request| self.excerpt.shown.contains(&request));
+            if !is_named && labelled.get(from).is_none_or(|edge| *edge <= x) {
+                let prefix = if message.is_reply { "reply to " } else { "" };
+                let label = shorten(&format!("{prefix}{}", message.method), MAX_LABEL_CHARS);
                 labelled.insert(from, x + CHAR_WIDTH * label.len());
                 text(f, "small halo", (x, y + 22), &label)?;
             }
@@ -285,7 +303,7 @@ impl<'a> Diagram<'a> {
             let (time, event) = &events[index];
             let (class, label) = match event {
                 Event::Fault { fault, .. } => ("cause", fault.to_string()),
-                Event::Fact { subject, value, .. } => ("note", format!("{subject} = {value}")),
+                Event::Fact { value, .. } => ("note", self.distinguish(value)),
                 Event::Note { text, .. }
                 | Event::Invoke { text, .. }
                 | Event::Return { text, .. } => ("note", text.clone()),

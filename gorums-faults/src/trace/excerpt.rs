@@ -177,8 +177,9 @@ impl<'a> Excerpt<'a> {
                 continue;
             }
             let indices = self.causes.events_in(step).to_vec();
-            // Where the messages of these steps went explains as much as their causes.
-            let shows_sends = distance == 0 || indices.iter().any(|it| self.landmarks.contains(it));
+            // The fate of these steps' messages and commits explains as much as their causes.
+            let shows_effects =
+                distance == 0 || indices.iter().any(|it| self.landmarks.contains(it));
             let is_answered = |excerpt: &Self, request| {
                 indices
                     .iter()
@@ -187,9 +188,9 @@ impl<'a> Excerpt<'a> {
             for &index in &indices {
                 let origin = self.causes.origin(index);
                 match (&self.events[index].1, origin) {
-                    (Event::Send { .. }, _) if shows_sends => {
-                        let arrival = self.causes.arrival(index);
-                        self.show_if_it_fits([index, arrival.unwrap_or(index)]);
+                    (Event::Send { .. } | Event::Commit { .. }, _) if shows_effects => {
+                        let end = self.causes.end(index);
+                        self.show_if_it_fits([index, end.unwrap_or(index)]);
                     }
                     (Event::Send { .. }, _) if !self.shown.contains(&index) => continue,
                     // Other operations of the client would look as if they mattered.
@@ -199,7 +200,7 @@ impl<'a> Excerpt<'a> {
                         continue;
                     }
                     // A request that is answered at once matters only if its reply does.
-                    (Event::Arrive { .. }, _) if !shows_sends && is_answered(self, index) => {
+                    (Event::Arrive { .. }, _) if !shows_effects && is_answered(self, index) => {
                         continue;
                     }
                     (Event::Arrive { .. }, _) => {}

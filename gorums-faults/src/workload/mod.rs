@@ -120,10 +120,15 @@ impl<'a, C: Client> Workload<'a, C> {
         self.passed.get().is_some()
     }
 
+    /// Returns the operations that decide whether the run passes.
+    pub(crate) fn history(&self) -> HistoryOf<C> {
+        let passed = self.passed.get().cloned();
+        passed.unwrap_or_else(|| self.recorder.history())
+    }
+
     /// Checks the history against the models, and combines that with the result of the run.
     pub(crate) fn check(&self, run: Result<(), Failure>) -> Result<HistoryOf<C>, Failure> {
-        let passed = self.passed.get().cloned();
-        let history = passed.unwrap_or_else(|| self.recorder.history());
+        let history = self.history();
         let check = || {
             self.clients
                 .models

@@ -10,8 +10,8 @@ const MAX_SEARCH_OPERATIONS: usize = 40;
 /// Fewer losses may be bad luck, such as contention.
 const MIN_LOSSES: usize = 3;
 
-const MAX_KIND_WORDS: usize = 4;
-const MAX_DEBUG_BYTES: usize = 512;
+const MAX_KIND_WORDS: usize = 12;
+const MAX_DEBUG_BYTES: usize = 2048;
 
 /// Derives an operation's kind from the names of the types and variants in its `Debug` output.
 pub(crate) fn kind_of(operation: &impl Debug) -> String {
@@ -48,34 +48,29 @@ impl Write for Prefix {
 
 /// The kinds of operations that have and have not returned since the system became healthy.
 #[derive(Default)]
-pub(crate) struct Progress {
-    kinds: BTreeMap<String, State>,
+pub(super) struct Progress {
+    kinds: BTreeMap<String, Attempts>,
     /// The kind and start of each client's operation in flight.
     pending: BTreeMap<u32, (String, Duration)>,
     invoked: usize,
 }
 
 #[derive(Default)]
-enum State {
-    #[default]
-    Untried,
-    Lost {
-        count: usize,
-        latest: Duration,
-    },
-    Returned,
+struct Attempts {
+    has_returned: bool,
+    losses: usize,
+    latest_loss: Duration,
+    /// The sum of the durations of the lost operations.
+    wasted: Duration,
 }
 
 impl Progress {
     /// Adds a kind that the clients have performed earlier.
-    pub(crate) fn expect(&mut self, kind: String, has_returned: bool) {
-        let state = self.kinds.entry(kind).or_default();
-        if has_returned {
-            *state = State::Returned;
-        }
+    pub(super) fn expect(&mut self, kind: String, has_returned: bool) {
+        self.kinds.entry(kind).or_default().has_returned |= has_returned;
     }
 
-    pub(crate) fn invoke(&mut self, client: u32, kind: Option<String>, now: Duration) {
+    pub(super) fn invoke(&mut self, client: u32, kind: Option<String>, now: Duration) {
         self.invoked += 1;
         if let Some(kind) = kind {
             self.expect(kind.clone(), false);
@@ -83,52 +78,53 @@ impl Progress {
         }
     }
 
-    pub(crate) fn finish(&mut self, client: u32, has_returned: bool, now: Duration) {
-        let Some((kind, _)) = self.pending.remove(&client) else {
+    pub(super) fn finish(&mut self, client: u32, has_returned: bool, now: Duration) {
+        let Some((kind, start)) = self.pending.remove(&client) else {
             return;
         };
-        let state = self.kinds.entry(kind).or_default();
-        let count = match state {
-            State::Returned => return,
-            State::Lost { count, .. } => *count + 1,
-            State::Untried => 1,
-        };
-        *state = if has_returned {
-            State::Returned
-        } else {
-            State::Lost { count, latest: now }
-        };
+        let attempts = self.kinds.entry(kind).or_default();
+        attempts.has_returned |= has_returned;
+        if !has_returned {
+            attempts.losses += 1;
+            attempts.latest_loss = now;
+            attempts.wasted += now - start;
+        }
     }
 
     /// Returns whether the clients have stopped looking for kinds that they no longer draw.
-    pub(crate) fn has_searched(&self) -> bool {
+    pub(super) fn has_searched(&self) -> bool {
         self.invoked >= MAX_SEARCH_OPERATIONS
     }
 
     /// Returns whether the clients can stop.
-    pub(crate) fn is_complete(&self) -> bool {
-        self.kinds.iter().all(|(kind, state)| match state {
-            State::Returned => true,
-            State::Lost { .. } => false,
-            State::Untried => self.has_searched() && self.pending_since(kind).is_none(),
+    pub(super) fn is_complete(&self) -> bool {
+        self.kinds.iter().all(|(kind, attempts)| {
+            let is_untried = attempts.losses == 0 && self.starts(kind).next().is_none();
+            attempts.has_returned || is_untried && self.has_searched()
         })
     }
 
-    /// Returns the kinds that have not returned although they were still being tried after the time `halfway`.
-    pub(crate) fn stalled(&self, halfway: Duration) -> Vec<&str> {
-        let stalled = self.kinds.iter().filter(|(kind, state)| match state {
-            State::Returned => false,
-            State::Lost { count, latest } if *count >= MIN_LOSSES && *latest >= halfway => true,
-            _ => self
-                .pending_since(kind)
-                .is_some_and(|start| start <= halfway),
+    /// Returns the kinds that have not returned within the `limit` that ends `now`, although the clients kept trying.
+    ///
+    /// Other kinds without a return are rare, or the clients have stopped drawing them.
+    pub(super) fn stalled(&self, now: Duration, limit: Duration) -> Vec<&str> {
+        let stalled = self.kinds.iter().filter(|(kind, attempts)| {
+            let waiting: Duration = self.starts(kind).map(|start| now - start).sum();
+            let fails_slowly = attempts.wasted + waiting >= limit / 2;
+            let fails_often =
+                attempts.losses >= MIN_LOSSES && now - attempts.latest_loss <= limit / 2;
+            !attempts.has_returned && (fails_slowly || fails_often)
         });
         stalled.map(|(kind, _)| kind.as_str()).collect()
     }
 
-    fn pending_since(&self, kind: &str) -> Option<Duration> {
-        let pending = self.pending.values().filter(|(other, _)| other == kind);
-        pending.map(|(_, start)| *start).min()
+    /// Returns the start of each operation of a kind that is in flight.
+    fn starts(&self, kind: &str) -> impl Iterator<Item = Duration> {
+        let pending = self
+            .pending
+            .values()
+            .filter(move |(other, _)| other == kind);
+        pending.map(|(_, start)| *start)
     }
 }
 
@@ -145,6 +141,8 @@ mod tests {
             kind_of(&(7, Some(Operation::<_, ()>::Read(1)))),
             "Some Read"
         );
+        let header = (Some(false), None::<()>, Ok::<_, ()>(true));
+        assert!(kind_of(&(header, &write)).ends_with("Write"));
         assert_eq!(kind_of(&7), kind_of(&"Text"));
     }
 
@@ -166,6 +164,12 @@ mod tests {
         progress.expect("never drawn".to_owned(), false);
         progress.invoke(2, Some("hanging".to_owned()), at(1));
         progress.invoke(3, Some("recent".to_owned()), at(9));
-        assert_eq!(progress.stalled(at(5)), ["failing", "hanging"]);
+        progress.invoke(4, Some("slow".to_owned()), at(2));
+        progress.finish(4, false, at(6));
+        progress.invoke(4, Some("slow".to_owned()), at(7));
+        assert_eq!(
+            progress.stalled(at(10), at(10)),
+            ["failing", "hanging", "slow"]
+        );
     }
 }

@@ -110,14 +110,16 @@ impl<C: Client> Workload<'_, C> {
         }
 
         let progress = RefCell::new(self.progress_since(first));
-        let halfway = self.elapsed() + limit / 2;
         let trying = sessions
             .iter_mut()
             .map(|it| self.try_all_kinds(it, &progress));
         if let Ok(result) = timeout(limit, try_join_all(trying)).await {
             return result.map(drop);
         }
-        let stalled = progress.borrow().stalled(halfway).join("` or `");
+        let stalled = progress
+            .borrow()
+            .stalled(self.elapsed(), limit)
+            .join("` or `");
         if stalled.is_empty() {
             return Ok(());
         }

@@ -227,7 +227,9 @@ pub(crate) fn simulation_with_retries(bug: Option<Bug>, retries: bool) -> Simula
 
 #[test]
 fn correct_protocol_holds() {
-    Simulation::seeds(0..20, |_| simulation(None).tolerates(1));
+    // The clients leave a silent replica only after several timeouts.
+    let recovery = Duration::from_secs(60);
+    Simulation::seeds(0..20, |_| simulation(None).tolerates(1).recovery(recovery));
 }
 
 #[test]

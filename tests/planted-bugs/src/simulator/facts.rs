@@ -59,7 +59,7 @@ fn a_fact_outlives_a_restart_and_is_reported_with_the_notes() {
     assert!(!output.text.contains('\x1b'));
     assert_contains(
         &output.diagram,
-        &["] = true", "] = false", ": starts", "class=\"restart"],
+        &["] = true", ">states false", ": starts", "class=\"restart"],
     );
 }
 
@@ -111,4 +111,16 @@ fn a_scripted_cluster_must_agree_only_with_itself() {
         cluster(NodeId::get, 2).await.map(drop)
     })
     .unwrap();
+}
+
+#[test]
+fn a_scripted_cluster_checks_the_facts_of_starting_replicas() {
+    let failure = simulate(async {
+        let cluster = Cluster::start(2, 0, |system, disk| {
+            facts::agree("id", (), system.id());
+            Replica::start(disk, None)
+        });
+        Ok(cluster.await.map(drop)?)
+    });
+    assert_contains(&failure.unwrap_err().to_string(), &["replica 2 states"]);
 }

@@ -1,9 +1,10 @@
 //! Summaries, reports, traces and diagrams.
 
 use std::process::{self, Command};
+use std::time::Duration;
 use std::{env, fs, panic, thread};
 
-use gorums_faults::{Fault, Simulation};
+use gorums_faults::{Client, Clients, Fault, Model, Rng, Simulation};
 use gorums_runtime::tonic::Status;
 
 use super::{assert_contains, one_client, with_failing_handlers, with_start_hook};
@@ -206,6 +207,51 @@ fn operations_name_their_key() {
         &output.text,
         &["invokes Command { instance: 0, value: Some(1) } on key 0"],
     );
+}
+
+#[test]
+fn only_ordinary_seeds_fail_as_undecided() {
+    /// Each order of the lost operations leads to another state, and none explains the outcome 1.
+    #[derive(Clone)]
+    struct Orders;
+    impl Model for Orders {
+        type Key = ();
+        type State = u64;
+        type Operation = u64;
+        type Outcome = u64;
+
+        fn key(&self, _: &u64) {}
+
+        fn initial(&self, _: &()) -> u64 {
+            0
+        }
+
+        fn apply(&self, state: &u64, number: &u64) -> (u64, u64) {
+            (state.wrapping_mul(31).wrapping_add(*number), 0)
+        }
+    }
+    struct Losing;
+    impl Client for Losing {
+        type Operation = u64;
+        type Outcome = u64;
+
+        fn next(&mut self, number: u64, _: &mut Rng) -> u64 {
+            number
+        }
+
+        async fn perform(&mut self, number: &u64) -> Option<u64> {
+            (*number > 15).then_some(1)
+        }
+    }
+    let run = |seed| {
+        let clients = Clients::new(1, |_| Losing)
+            .model(Orders)
+            .pause(Duration::from_millis(50));
+        Simulation::new(1, |_, disk| abd::Replica::start(disk, None), clients).run(seed)
+    };
+    assert!((0..10).any(|seed| run(seed).is_ok()));
+    let failure = (0..10).find_map(|seed| run(seed).err()).unwrap();
+    assert_contains(&failure.to_string(), &["undecided"]);
 }
 
 #[test]

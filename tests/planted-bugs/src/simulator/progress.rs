@@ -18,6 +18,7 @@ use crate::proto::abd_gorums::AbdConfiguration;
 enum Defect {
     WritesFail,
     WritesHang,
+    WritesFailSlowly,
     /// Only replicas that have never restarted let a write start.
     WritesStopAfterARestart,
     NeedsAllReplicas,
@@ -43,6 +44,10 @@ impl Client for Asking {
         if let Operation::Write(..) = operation {
             let call = self.replicas.time(Empty {});
             let call = call.with_timeout(Duration::from_millis(300));
+            if self.defect == Some(Defect::WritesFailSlowly) {
+                tokio::time::sleep(Duration::from_secs(9)).await;
+                return None;
+            }
             match self.defect {
                 Some(Defect::WritesHang) => std::future::pending().await,
                 Some(Defect::NeedsAllReplicas) => call.threshold(3).await.ok()?,
@@ -106,6 +111,7 @@ fn a_kind_of_operation_that_never_returns_fails_the_run() {
         (Defect::WritesFail, false),
         (Defect::WritesFail, true),
         (Defect::WritesHang, true),
+        (Defect::WritesFailSlowly, true),
         (Defect::WritesStopAfterARestart, true),
     ] {
         let failure = first_failure(|| simulation(defect, has_last).tolerates(0));
@@ -170,9 +176,9 @@ fn a_test_that_states_nothing_passes_with_a_warning() {
         output.text
     );
     for part in [
-        "warning: ",
+        "warning: simulator",
         "no `Write`",
-        "ran, but some operations made no progress",
+        "ran, but some operations failed",
         "with replicas down was not checked",
     ] {
         assert_eq!(
@@ -182,4 +188,13 @@ fn a_test_that_states_nothing_passes_with_a_warning() {
             output.text
         );
     }
+}
+
+#[test]
+fn a_report_omits_an_outage_that_the_failure_does_not_need() {
+    let output = output_of(&[], || {
+        Simulation::seeds(0..1, |_| simulation(Defect::WritesFail, true).tolerates(1));
+    });
+    assert_contains(&output.text, &["no `Write`", "It needs none"]);
+    assert_contains(&output.diagram, &["gets no outcome for write"]);
 }
