@@ -44,9 +44,10 @@ impl Replica {
 
 impl RegisterReplica for Replica {
     async fn read(&self, _: &Context, _: ReadRequest) -> Result<State, Status> {
-        // Do not reply from a file that may be outdated.
+        let state = self.state().clone();
+        // Reply only once this state is durable, and the file is known not to be outdated.
         self.disk.ready().await.map_err(failed)?;
-        Ok(self.state().clone())
+        Ok(state)
     }
 
     async fn write(&self, _: &Context, written: State) -> Result<WriteResponse, Status> {
