@@ -104,7 +104,7 @@ fn open_database(storage: impl StorageBackend) -> Result<Database, BoxError> {
     Ok(Database::builder().create_with_backend(Guard::new(storage)?)?)
 }
 
-/// Opens a file with an exclusive lock.
+/// Opens a file with an exclusive lock. On Linux, the first reads come from the disk.
 pub(super) fn lock(path: &Path, create: bool) -> Result<FileBackend, BoxError> {
     let mut options = OpenOptions::new();
     options
@@ -112,7 +112,24 @@ pub(super) fn lock(path: &Path, create: bool) -> Result<FileBackend, BoxError> {
         .write(true)
         .create(create)
         .truncate(false);
-    Ok(FileBackend::new(options.open(path)?)?)
+    let storage = FileBackend::new(options.open(path)?)?;
+    #[cfg(target_os = "linux")]
+    drop_cached_pages(path)?;
+    Ok(storage)
+}
+
+/// Drops a file's pages from the cache. After a failed sync, Linux keeps pages that never reached the disk and marks them clean.
+/// They would pass verification, and later commits would depend on them.
+#[cfg(target_os = "linux")]
+fn drop_cached_pages(path: &Path) -> io::Result<()> {
+    use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
+
+    let file = fs::File::open(path)?;
+    // The kernel does not drop dirty pages.
+    file.sync_data()?;
+    // A sandbox may deny this call, and the member must still start there.
+    let _ = posix_fadvise(&file, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
+    Ok(())
 }
 
 /// Makes a rename durable. Only Unix can open a directory for this.
