@@ -9,7 +9,7 @@ use clap::Subcommand;
 use gorums_runtime::errors::ManagerError;
 use gorums_runtime::server::Router;
 use gorums_runtime::{Manager, System};
-use gorums_store::{Disk, StoreError};
+use gorums_store::{Disk, RestoreOptions, StoreError};
 use tokio::runtime::Runtime;
 
 use crate::cluster::{Cluster, ClusterError};
@@ -50,13 +50,21 @@ enum Mode {
         #[arg(long, value_name = "ID=HOST:PORT,...", required = true)]
         peers: Vec<PeerList>,
     },
-    /// Make the files of a backup accept each other; the members forget what they did after their copies were made
+    /// Verify the files of a backup, and make them accept each other
     ///
     /// This changes the files, so run it on a copy of the backup. docs/runbook.md has the whole procedure.
     Restore {
         /// The files of all members
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
+
+        /// Restore without the file of this removed or lost member, which must never start again
+        #[arg(long, value_name = "ID")]
+        without: Vec<u32>,
+
+        /// Accept copies that were made at different times; unsafe for consensus protocols
+        #[arg(long)]
+        accept_outdated: bool,
     },
 }
 
@@ -139,17 +147,26 @@ impl Program {
                 let peers: Vec<Peer> = peers.into_iter().flatten().collect();
                 run_client(&peers)
             }
-            Some(Mode::Restore { files }) => Ok(restore(protocol, &files)),
+            Some(Mode::Restore {
+                files,
+                without,
+                accept_outdated,
+            }) => {
+                let options = RestoreOptions {
+                    without,
+                    accept_outdated,
+                };
+                Ok(restore(protocol, &files, &options))
+            }
         }
     }
 }
 
 /// Prepares the files of a backup, and prints the outcome.
-fn restore(protocol: Protocol, files: &[PathBuf]) -> ExitCode {
-    match gorums_store::restore(protocol.name, files) {
-        Ok(accepted) => {
-            accepted.iter().for_each(|copy| println!("{copy}"));
-            println!("the files are ready");
+fn restore(protocol: Protocol, files: &[PathBuf], options: &RestoreOptions) -> ExitCode {
+    match gorums_store::restore(protocol.name, files, options) {
+        Ok(restored) => {
+            println!("{restored}");
             ExitCode::SUCCESS
         }
         Err(error) => {

@@ -1,7 +1,8 @@
 //! Follows the procedures of `docs/runbook.md` with real processes. The shell commands come from that page.
 
+use std::fs;
 use std::io::{self, BufRead, BufReader};
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
@@ -32,7 +33,7 @@ pub struct Runbook<'a> {
 }
 
 impl Runbook<'_> {
-    /// Checks the backup, the restore and its undoing, and that no step overwrites a file when it is repeated.
+    /// Checks the backup, the restore and its undoing, that a failed step can be repeated, and that no step overwrites a file.
     ///
     /// # Errors
     ///
@@ -43,44 +44,116 @@ impl Runbook<'_> {
         site.write("saved")?;
         drop(members);
         for id in IDS {
+            failure(site.run(&format!("DIR=wrong; {}", site.back_up), id))?;
             site.run(site.back_up, id)?;
         }
+        site.run(r#"chmod a-w "$BACKUP"/*/*"#, 1)?;
         let members = site.start_all("old")?;
         site.write("discarded")?;
-        contains(&site.run(site.prepare, 1)?, "the files are ready")?;
+        failure(site.run(&format!("BACKUP=wrong; {}", site.copy), 1))?;
+        site.run(site.copy, 1)?;
+        // Root could open a read-only file.
+        if fs::metadata(site.root.path().join("work dir/1.redb"))?
+            .permissions()
+            .readonly()
+        {
+            return Err("the copy is read-only".into());
+        }
+        contains(
+            &site.restore("")?,
+            "the files cover members 1, 2, 3\nthe files are ready",
+        )?;
         drop(members);
         let members = site.install_and_start()?;
         site.expect("saved")?;
         site.write("continued")?;
         drop(members);
 
-        for step in [site.back_up, site.prepare, site.install] {
+        for step in [site.back_up, site.copy, site.install] {
             contains(&failure(site.run(step, 1))?, "exists")?;
         }
         let _members = site.start_all("old")?;
         site.expect("discarded")
     }
 
-    /// Checks that copies from different times are accepted, and that a later loss of state is still detected.
+    /// Checks that a member without a file must be named, and gets no directory.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn refuses_an_incomplete_backup(self) -> Result<(), Failure> {
+        let site = Site::new(self)?;
+        let members = site.start_all("old")?;
+        site.write("saved")?;
+        drop(members);
+        site.run(site.back_up, 1)?;
+        site.run(site.back_up, 2)?;
+        site.run(site.copy, 1)?;
+        contains(&failure(site.restore(""))?, "no file for member 3")?;
+        contains(&site.restore("--without 3")?, "member 3 has no file")?;
+        failure(site.run(site.install, 3))?;
+        site.run(r#"test ! -e "$NEW_DIR""#, 3)?;
+        let mut members = [1, 2].map(|id| site.member("new", id));
+        for (id, member) in (1..).zip(&mut members) {
+            site.run(site.install, id)?;
+            member.start()?;
+        }
+        site.expect("saved")
+    }
+
+    /// Checks the symptom and the remedy when a member starts with its old directory after a restore.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn recovers_from_a_start_with_an_old_directory(self) -> Result<(), Failure> {
+        let site = Site::new(self)?;
+        let members = site.start_all("old")?;
+        site.write("saved")?;
+        drop(members);
+        for id in IDS {
+            site.run(site.back_up, id)?;
+        }
+        let members = site.start_all("old")?;
+        site.write("discarded")?;
+        drop(members);
+        site.run(site.copy, 1)?;
+        site.restore("")?;
+        for id in IDS {
+            site.run(site.install, id)?;
+        }
+
+        let restored = [site.watch("", "new", 1)?, site.watch("", "new", 2)?];
+        let mut stray = site.member("old", 3);
+        stray.start()?;
+        for member in restored {
+            contains(&member.failure()?, "stop member 3")?;
+        }
+        stray.kill()?;
+        let _members = site.start_all("new")?;
+        site.expect("saved")
+    }
+
+    /// Checks that copies from different times are accepted only on request, and that a later loss of state is still detected.
     ///
     /// # Errors
     ///
     /// Describes the step that failed.
     pub fn restores_copies_made_one_at_a_time(self) -> Result<(), Failure> {
         let site = Site::new(self)?;
-        // The copy of a member that has missed all writes would be empty, and refused.
         let mut members = site.start_all("old")?;
-        for absent in [2, 0] {
-            members[absent].kill()?;
-            site.write("saved")?;
-            members[absent].start()?;
-        }
+        // Member 1 misses the only write, so a register's first copy is empty.
+        members[0].kill()?;
+        site.write("saved")?;
+        members[0].start()?;
         for (id, member) in IDS.into_iter().zip(&mut members) {
             member.kill()?;
             site.run(site.back_up, id)?;
             member.start()?;
         }
-        let output = site.run(site.prepare, 1)?;
+        site.run(site.copy, 1)?;
+        contains(&failure(site.restore(""))?, "--accept-outdated")?;
+        let output = site.restore("--accept-outdated")?;
         contains(&output, "members 2, 3 had seen a later state of member 1")?;
         drop(members);
         let mut members = site.install_and_start()?;
@@ -109,22 +182,7 @@ impl Runbook<'_> {
         let mut other = site.member("old", 2);
         other.start()?;
         // 4 MiB, in blocks of 512 bytes. With the signal ignored, growing the file fails as on a full disk.
-        let limited = format!("trap '' XFSZ; ulimit -f 8192; exec {}", site.serve);
-        let mut member = site.shell(&limited, 1);
-        member.env("NEW_DIR", "old dir 1");
-        let mut member = member
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()?;
-        let stdout = member.stdout.take().ok_or("the output is not piped")?;
-        let mut stdout = BufReader::new(stdout);
-        stdout.read_line(&mut String::new())?;
-        let (running, exit) = mpsc::channel::<()>();
-        thread::spawn(move || {
-            // The output ends when the process exits.
-            let _ = io::copy(&mut stdout, &mut io::sink());
-            drop(running);
-        });
+        let member = site.watch("trap '' XFSZ; ulimit -f 8192;", "old", 1)?;
 
         let first = site.write("saved");
         // A log outgrows the limit with the first values, and a register with the last. Some protocols limit a value to 1 MiB.
@@ -132,19 +190,41 @@ impl Runbook<'_> {
         let _ = sizes
             .iter()
             .try_for_each(|size| site.write(&"x".repeat(*size)));
-        if exit.recv_timeout(EXIT_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
-            member.kill()?;
-        }
-        let output = member.wait_with_output()?;
+        let stderr = member.failure();
         first?;
-        let stderr = String::from_utf8(output.stderr)?;
-        contains(&stderr, "1.redb: I/O error: File too large")?;
-        if output.status.code() != Some(1) {
-            return Err(format!("member 1 ended with {}: {stderr}", output.status).into());
-        }
+        contains(&stderr?, "1.redb: I/O error: File too large")?;
         let mut member = site.member("old", 1);
         member.start()?;
         site.write("continued")
+    }
+}
+
+/// A member that is expected to exit. Dropping it kills the process.
+struct Watched {
+    child: Child,
+    exit: mpsc::Receiver<()>,
+}
+
+impl Watched {
+    /// Waits for an exit with status 1, and returns the standard error.
+    fn failure(mut self) -> Result<String, Failure> {
+        if self.exit.recv_timeout(EXIT_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
+            self.child.kill()?;
+        }
+        let stderr = self.child.stderr.take().ok_or("the errors are not piped")?;
+        let stderr = io::read_to_string(stderr)?;
+        let status = self.child.wait()?;
+        if status.code() != Some(1) {
+            return Err(format!("the member ended with {status}: {stderr}").into());
+        }
+        Ok(stderr)
+    }
+}
+
+impl Drop for Watched {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }
 
@@ -153,7 +233,8 @@ struct Site<'a> {
     runbook: Runbook<'a>,
     root: TempDir,
     back_up: &'static str,
-    prepare: &'static str,
+    copy: &'static str,
+    restore: &'static str,
     install: &'static str,
     serve: &'static str,
 }
@@ -164,14 +245,17 @@ impl<'a> Site<'a> {
         let section = sections.find(|section| section.starts_with("Backup and restore"));
         let blocks = section.unwrap_or_default().split("```sh").skip(1);
         let blocks = blocks.filter_map(|block| Some(block.split_once("```")?.0.trim()));
-        let [back_up, prepare, install, serve] = blocks.collect::<Vec<_>>()[..] else {
-            return Err("expected four shell blocks: back up, prepare, install, serve".into());
+        let [back_up, copy, restore, install, serve] = blocks.collect::<Vec<_>>()[..] else {
+            return Err(
+                "expected five shell blocks: back up, copy, restore, install, serve".into(),
+            );
         };
         Ok(Self {
             runbook,
             root: tempfile::tempdir()?,
             back_up,
-            prepare,
+            copy,
+            restore,
             install,
             serve,
         })
@@ -204,6 +288,30 @@ impl<'a> Site<'a> {
         let mut member = self.shell(&format!("exec {}", self.serve), id);
         member.env("NEW_DIR", format!("{age} dir {id}"));
         Process::new(member)
+    }
+
+    /// Starts a member after the shell commands in `setup`, and waits until it serves.
+    fn watch(&self, setup: &str, age: &str, id: u32) -> Result<Watched, Failure> {
+        let mut member = self.shell(&format!("{setup} exec {}", self.serve), id);
+        member.env("NEW_DIR", format!("{age} dir {id}"));
+        let mut child = member
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()?;
+        let mut stdout = BufReader::new(child.stdout.take().ok_or("the output is not piped")?);
+        stdout.read_line(&mut String::new())?;
+        let (running, exit) = mpsc::channel();
+        thread::spawn(move || {
+            // The output ends when the process exits.
+            let _ = io::copy(&mut stdout, &mut io::sink());
+            drop(running);
+        });
+        Ok(Watched { child, exit })
+    }
+
+    /// Runs the `restore` step with `flags` appended.
+    fn restore(&self, flags: &str) -> Result<String, Failure> {
+        self.run(&format!("{} {flags}", self.restore), 1)
     }
 
     fn start_all(&self, age: &str) -> io::Result<[Process; 3]> {
@@ -248,7 +356,7 @@ fn stdout(output: Output) -> Result<String, Failure> {
 
 fn failure(result: Result<String, Failure>) -> Result<String, Failure> {
     match result {
-        Ok(_) => Err("a repeated step succeeded".into()),
+        Ok(output) => Err(format!("a step succeeded unexpectedly: {output}").into()),
         Err(error) => Ok(error.to_string()),
     }
 }

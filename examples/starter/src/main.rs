@@ -21,7 +21,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use futures::FutureExt;
 use futures::future::try_join_all;
-use gorums_store::PeerList;
+use gorums_store::{PeerList, RestoreOptions};
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::client::Client;
@@ -91,6 +91,14 @@ enum Command {
         /// The files of all peers
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
+
+        /// Restore without the file of this removed or lost peer, which must never start again
+        #[arg(long, value_name = "ID")]
+        without: Vec<u32>,
+
+        /// Accept copies that were made at different times; can lose the writes that followed the first copy
+        #[arg(long)]
+        accept_outdated: bool,
     },
 }
 
@@ -142,11 +150,16 @@ async fn run(Arguments { options, command }: Arguments) -> Result<(), Box<dyn Er
             client.write(value).await?;
             client.shutdown().await;
         }
-        Command::Restore { files } => {
-            for accepted in gorums_store::restore(peer::SYSTEM, files)? {
-                println!("{accepted}");
-            }
-            println!("the files are ready");
+        Command::Restore {
+            files,
+            without,
+            accept_outdated,
+        } => {
+            let options = RestoreOptions {
+                without,
+                accept_outdated,
+            };
+            println!("{}", gorums_store::restore(peer::SYSTEM, files, &options)?);
         }
     }
     Ok(())

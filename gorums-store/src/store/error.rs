@@ -59,8 +59,9 @@ pub enum StoreError {
     },
     /// The file is empty or outdated: another member has recorded a run that it lacks.
     #[error(
-        "{} is not the latest state of member {}: {witness}. Restore the latest file if you have it. Otherwise {}",
-        path.display(), owner.member, owner.replacement
+        "{} is not the latest state of member {}: {witness}. Restore the latest file if you have it. Otherwise {}\n\
+         If you have just restored all members from a backup, instead stop member {} and check that it uses its restored file.",
+        path.display(), owner.member, owner.replacement, witness.0
     )]
     Lost {
         /// The file's path.

@@ -35,7 +35,7 @@ pub use error::{StoreError, Witness};
 use file::File;
 use members::Check;
 use proto::{Label, Member};
-pub use restore::{Accepted, RestoreError, restore};
+pub use restore::{Accepted, RestoreError, RestoreOptions, Restored, restore};
 
 /// The member that a file belongs to.
 #[derive(Clone, Debug)]

@@ -43,3 +43,13 @@ fn member_exits_after_a_failed_write() -> Result<(), Failure> {
 fn copies_made_one_at_a_time_are_restored() -> Result<(), Failure> {
     RUNBOOK.restores_copies_made_one_at_a_time()
 }
+
+#[test]
+fn incomplete_backup_is_refused() -> Result<(), Failure> {
+    RUNBOOK.refuses_an_incomplete_backup()
+}
+
+#[test]
+fn start_with_an_old_directory_is_remedied_as_the_runbook_says() -> Result<(), Failure> {
+    RUNBOOK.recovers_from_a_start_with_an_old_directory()
+}

@@ -1,6 +1,6 @@
 //! Makes the files of a backup accept each other.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -11,17 +11,14 @@ use redb::backends::{FileBackend, InMemoryBackend};
 use super::StoreError;
 use super::file::{self, File};
 use super::proto::Label;
-use crate::{Backend, BoxError};
+use crate::BoxError;
 
 const CHUNK_BYTES: u64 = 1 << 20;
 
-/// Makes the members' files in a backup of `system` accept each other, although they were copied at different times. Returns
-/// the files that others would have rejected as [lost state](crate#lost-state). Blocks the thread.
+/// Verifies that `paths` are a complete backup of `system`, and makes the files accept each other. Blocks the thread.
 ///
-/// Pass the files of all members at once. `system` is their [`Owner::system`](super::Owner::system).
-///
-/// **An accepted member forgets what it did after its copy was made.** That is [unsafe for consensus](crate#backups). Call this
-/// only on an operator's request, and on a copy of the backup.
+/// Pass the files of all members at once. `system` is their [`Owner::system`](super::Owner::system). Call this only on an
+/// operator's request, and on a copy of the backup.
 ///
 /// This only changes each file's records of the other given members. So a member that is not restored still rejects an outdated
 /// file, and the restored members still reject an empty one. Files that already accept each other stay unchanged, and so do
@@ -33,8 +30,10 @@ const CHUNK_BYTES: u64 = 1 << 20;
 pub fn restore(
     system: &str,
     paths: impl IntoIterator<Item = impl AsRef<Path>>,
-) -> Result<Vec<Accepted>, RestoreError> {
+    options: &RestoreOptions,
+) -> Result<Restored, RestoreError> {
     let mut copies = Vec::new();
+    let mut format_1_files = 0;
     let mut seen = HashSet::new();
     for path in paths {
         let path = path.as_ref();
@@ -42,17 +41,86 @@ pub fn restore(
         if path.canonicalize().is_ok_and(|path| !seen.insert(path)) {
             return Err(RestoreError::mismatch(path, path, "they are one file"));
         }
-        copies.extend(Backup::read(path)?);
+        match Backup::read(path)? {
+            Some(copy) => copies.push(copy),
+            None => format_1_files += 1,
+        }
     }
     validate(system, &copies)?;
+    let members: BTreeSet<u32> = copies.iter().map(|copy| copy.label.member).collect();
+    let without = &BTreeSet::from_iter(options.without.iter().copied()) - &members;
+    require_all(&copies, &(&members | &without), format_1_files)?;
 
     let accepted = copies.iter().filter_map(|copy| copy.accepted(&copies));
-    let accepted = accepted.collect();
+    let accepted: Vec<Accepted> = accepted.collect();
+    if !accepted.is_empty() && !options.accept_outdated {
+        let members = accepted.iter().map(|copy| copy.member).collect();
+        return Err(RestoreError::Outdated { members });
+    }
     let labels: Vec<Label> = copies.iter().map(|copy| copy.label.clone()).collect();
     for copy in copies {
         copy.accept(&labels)?;
     }
-    Ok(accepted)
+    Ok(Restored {
+        members: members.into_iter().collect(),
+        format_1_files,
+        without: without.into_iter().collect(),
+        accepted,
+    })
+}
+
+/// The risks that an operator accepts in a [`restore`]. Errors refer to the fields as `--without` and `--accept-outdated`.
+#[derive(Clone, Debug, Default)]
+pub struct RestoreOptions {
+    /// The removed or lost members, which need no file. They must never start again.
+    pub without: Vec<u32>,
+    /// Whether to accept copies that others would reject as [lost state](crate#lost-state).
+    ///
+    /// **An accepted member forgets what it did after its copy was made.** That is [unsafe for consensus](crate#backups).
+    pub accept_outdated: bool,
+}
+
+/// The outcome of a [`restore`]. Its text is meant for the operator.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Restored {
+    /// The members that the files name.
+    pub members: Vec<u32>,
+    /// The number of files in format 1, which do not name their member.
+    pub format_1_files: usize,
+    /// The members in [`RestoreOptions::without`] that have no file.
+    pub without: Vec<u32>,
+    /// The outdated files.
+    pub accepted: Vec<Accepted>,
+}
+
+impl fmt::Display for Restored {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.members.is_empty() {
+            writeln!(f, "the files cover {}", list(&self.members))?;
+        }
+        if self.format_1_files > 0 {
+            let count = self.format_1_files;
+            writeln!(
+                f,
+                "files in format 1: {count}; they name no member, so check that none is missing"
+            )?;
+        }
+        for member in &self.without {
+            writeln!(f, "member {member} has no file; never start it again")?;
+        }
+        for copy in &self.accepted {
+            writeln!(f, "{copy}")?;
+        }
+        write!(f, "the files are ready")
+    }
+}
+
+/// Returns "member 1" or "members 1, 2".
+fn list(members: &[u32]) -> String {
+    let ids: Vec<String> = members.iter().map(u32::to_string).collect();
+    let plural = if ids.len() == 1 { "" } else { "s" };
+    format!("member{plural} {}", ids.join(", "))
 }
 
 /// A file that [`restore`] accepted although other members had seen a later state. Its text is meant for the operator.
@@ -69,13 +137,11 @@ pub struct Accepted {
 
 impl fmt::Display for Accepted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let witnesses: Vec<String> = self.witnesses.iter().map(u32::to_string).collect();
-        let plural = if witnesses.len() == 1 { "" } else { "s" };
         write!(
             f,
-            "accepted {}, although member{plural} {} had seen a later state of member {}",
+            "accepted {}, although {} had seen a later state of member {}",
             self.path.display(),
-            witnesses.join(", "),
+            list(&self.witnesses),
             self.member
         )
     }
@@ -118,10 +184,33 @@ pub enum RestoreError {
         /// The way in which they conflict.
         reason: String,
     },
-    /// Another member rejects a file that is empty or has never met that member. A rejected start leaves such a file.
+    /// The files record members that have no file.
     #[error(
-        "{} is not a backup of member {member}: it is empty or has never met member {witness}, which has seen a later \
-         state; use another copy, or restore the others without it and treat this member's state as lost",
+        "the backup is incomplete: found no file for {}. Members that start empty can form a quorum and lose writes. Add the \
+         missing files, or pass --without ID for each member that was removed or lost, and never start that member again",
+        list(members)
+    )]
+    #[non_exhaustive]
+    Incomplete {
+        /// The members without a file.
+        members: Vec<u32>,
+    },
+    /// Some copies are outdated, and [`RestoreOptions::accept_outdated`] is not set.
+    #[error(
+        "the copies were made at different times: others have seen a later state of {}. Registers can lose the writes that \
+         followed the first copy. A consensus protocol can commit conflicting commands, and its members can differ for good. \
+         Use another backup, or pass --accept-outdated for a system of registers",
+        list(members)
+    )]
+    #[non_exhaustive]
+    Outdated {
+        /// The members with an outdated copy.
+        members: Vec<u32>,
+    },
+    /// Another member rejects a file that has never met that member. A rejected start leaves such a file.
+    #[error(
+        "{} is not a backup of member {member}: it has never met member {witness}, which has seen a later state; use \
+         another copy, or leave this file out and pass --without {member}",
         path.display()
     )]
     #[non_exhaustive]
@@ -159,7 +248,6 @@ struct Backup {
     path: PathBuf,
     storage: FileBackend,
     label: Label,
-    is_empty: bool,
 }
 
 impl Backup {
@@ -168,7 +256,7 @@ impl Backup {
         let failed = |error| StoreError::open(path, error);
         let storage = file::lock(path, false).map_err(failed)?;
         // redb writes to every file that it opens.
-        let (file, label) = File::verify(path, in_memory(&storage).map_err(failed)?)?;
+        let (_, label) = File::verify(path, in_memory(&storage).map_err(failed)?)?;
         let Some(label) = label else {
             return Ok(None);
         };
@@ -176,10 +264,6 @@ impl Backup {
             path: path.to_owned(),
             storage,
             label: Label::parse(&label, path)?,
-            is_empty: file
-                .load()
-                .map_err(|error| failed(error.into()))?
-                .is_empty(),
         }))
     }
 
@@ -239,6 +323,31 @@ fn validate(system: &str, copies: &[Backup]) -> Result<(), RestoreError> {
     Ok(())
 }
 
+/// Fails if the files record a member that is not in `covered`.
+fn require_all(
+    copies: &[Backup],
+    covered: &BTreeSet<u32>,
+    format_1_files: usize,
+) -> Result<(), RestoreError> {
+    let labels = || copies.iter().map(|copy| &copy.label);
+    let met = labels().flat_map(|label| &label.met).map(|met| met.member);
+    let mut missing = &met.collect::<BTreeSet<u32>>() - covered;
+    let founders = labels()
+        .flat_map(|label| &label.founders)
+        .map(|founder| founder.id);
+    let unmet = founders.filter(|id| !covered.contains(id) && !missing.contains(id));
+    let unmet: BTreeSet<u32> = unmet.collect();
+    // A format 1 file can only stand in for an unmet member: a meeting shows that the member had left that format.
+    if unmet.len() > format_1_files {
+        missing.extend(unmet);
+    }
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let members = missing.into_iter().collect();
+    Err(RestoreError::Incomplete { members })
+}
+
 /// Returns the reason why two files cannot be part of one backup, if there is one.
 fn conflict(first: &Label, second: &Label) -> Option<String> {
     let (left, right) = (&first.cluster, &second.cluster);
@@ -259,8 +368,7 @@ fn conflict(first: &Label, second: &Label) -> Option<String> {
 ///
 /// Such a start can write data, and can meet members that do not know better. But it never records a member that rejects it.
 fn require_history(copy: &Backup, witness: &Backup) -> Result<(), RestoreError> {
-    let has_history = !copy.is_empty && copy.label.has_met(&witness.label);
-    if witness.label.rejects(&copy.label) && !has_history {
+    if witness.label.rejects(&copy.label) && !copy.label.has_met(&witness.label) {
         return Err(RestoreError::NotABackup {
             path: copy.path.clone(),
             member: copy.label.member,

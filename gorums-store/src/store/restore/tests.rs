@@ -4,7 +4,7 @@ use redb::{Database, TableDefinition};
 use tempfile::TempDir;
 
 use super::*;
-use crate::{Batch, Disk, Owner, Store};
+use crate::{Batch, Disk, Owner, Peer, Store};
 
 fn owner(member: u32) -> Owner {
     Owner {
@@ -69,11 +69,23 @@ fn contents(paths: &[PathBuf]) -> Vec<Option<Vec<u8>>> {
     paths.iter().map(|path| fs::read(path).ok()).collect()
 }
 
+fn accepting(without: &[u32]) -> RestoreOptions {
+    RestoreOptions {
+        without: without.to_vec(),
+        accept_outdated: true,
+    }
+}
+
 /// Asserts that `restore` fails with `expected` in its message, and changes and creates no file.
 #[track_caller]
 fn assert_refused(paths: &[PathBuf], expected: &str) {
+    assert_refused_with(paths, &accepting(&[]), expected);
+}
+
+#[track_caller]
+fn assert_refused_with(paths: &[PathBuf], options: &RestoreOptions, expected: &str) {
     let before = contents(paths);
-    let error = restore("map", paths).unwrap_err().to_string();
+    let error = restore("map", paths, options).unwrap_err().to_string();
     assert!(error.contains(expected), "{error}");
     assert!(contents(paths) == before, "a file has changed");
 }
@@ -94,14 +106,19 @@ fn restored_copies_accept_each_other_and_no_other_outdated_file() {
 
         // An interrupted call has rewritten only some files.
         let accepted = match seed % 2 {
-            0 => restore("map", &paths[1..]).unwrap(),
+            0 => {
+                restore("map", &paths[1..], &accepting(&[copies[0].member, 4]))
+                    .unwrap()
+                    .accepted
+            }
             _ => Vec::new(),
         };
-        let accepted = [restore("map", &paths).unwrap(), accepted].concat();
+        let run = || restore("map", &paths, &accepting(&[4])).unwrap().accepted;
+        let accepted = [run(), accepted].concat();
         let accepted: Vec<_> = accepted.iter().map(|copy| &copy.path).collect();
         assert_eq!(accepted, [&paths[0], &paths[1]], "seed {seed}");
         let before = contents(&paths);
-        assert_eq!(restore("map", &paths).unwrap(), [], "seed {seed}");
+        assert_eq!(run(), [], "seed {seed}");
         assert!(contents(&paths) == before, "seed {seed}");
 
         for (path, copy) in paths.iter().zip(&copies) {
@@ -127,7 +144,7 @@ fn copy_from_before_a_declaration_is_accepted() {
     members.0[0].incarnation = 7;
     members.restart(0);
     let (_dir, paths) = files(&[copy, members.back_up(1)]);
-    let text = restore("map", &paths).unwrap()[0].to_string();
+    let text = restore("map", &paths, &accepting(&[])).unwrap().accepted[0].to_string();
     assert!(text.ends_with("1.redb, although member 2 had seen a later state of member 1"));
     let store = Store::open(&paths[1], owner(2)).unwrap();
     assert!(
@@ -172,12 +189,64 @@ fn file_of_a_rejected_start_is_refused() {
     for (label, batch) in [
         (&never_started, Batch::new()),
         (&fresh, Batch::new().put("term", "0")),
-        (&copies[0], Batch::new()),
     ] {
         fs::remove_file(&paths[0]).unwrap();
         write(&paths[0], label, batch);
         assert_refused(&paths, "1.redb is not a backup of member 1");
     }
+}
+
+#[test]
+fn outdated_copies_are_refused_by_default() {
+    let (_dir, paths) = files(&Members::start(3).back_up_one_at_a_time());
+    assert_refused_with(
+        &paths,
+        &RestoreOptions::default(),
+        "a later state of members 1, 2.",
+    );
+}
+
+#[test]
+fn empty_copy_that_has_met_its_witnesses_is_accepted() {
+    let copies = Members::start(3).back_up_one_at_a_time();
+    let (_dir, paths) = files(&copies);
+    fs::remove_file(&paths[0]).unwrap();
+    write(&paths[0], &copies[0], Batch::new());
+    let restored = restore("map", &paths, &accepting(&[])).unwrap();
+    assert_eq!(restored.accepted[0].member, 1);
+}
+
+#[test]
+fn member_without_a_file_must_be_named() {
+    let (_dir, paths) = files(&Members::start(3).back_up_one_at_a_time());
+    assert_refused(&paths[..1], "no file for members 2, 3.");
+    assert_refused(&paths[..2], "no file for member 3.");
+    assert_refused_with(&paths[..1], &accepting(&[2, 4]), "no file for member 3.");
+    let restored = restore("map", &paths[..2], &accepting(&[2, 3])).unwrap();
+    assert_eq!((restored.members, restored.without), (vec![1, 2], vec![3]));
+}
+
+#[test]
+fn format_1_file_stands_in_for_one_unmet_founder() -> Result<(), BoxError> {
+    let mut owner = owner(1);
+    owner.founders.extend((1..=3).map(|id| Peer {
+        id,
+        address: String::new(),
+    }));
+    let mut label = Label::new(&owner);
+    label.push_run(1);
+    let (dir, mut paths) = files(&[label.clone()]);
+    for name in ["2.redb", "3.redb"] {
+        assert_refused(&paths, "no file for members 2, 3.");
+        paths.push(format_1_file(dir.path().join(name))?);
+    }
+    assert_eq!(restore("map", &paths, &accepting(&[]))?.format_1_files, 2);
+
+    label.record(2, &Members::start(2).0[1].greeting(true));
+    fs::remove_file(&paths[0])?;
+    write(&paths[0], &label, Batch::new());
+    assert_refused(&paths, "no file for member 2.");
+    Ok(())
 }
 
 #[test]
@@ -197,17 +266,21 @@ fn unusable_file_is_refused() {
     assert_refused(&paths, "they are one file");
 }
 
-#[test]
-fn format_1_file_stays_unchanged() -> Result<(), BoxError> {
-    let dir = TempDir::new()?;
-    let paths = [dir.path().join("1.redb")];
-    let database = Database::create(&paths[0])?;
+fn format_1_file(path: PathBuf) -> Result<PathBuf, BoxError> {
+    let database = Database::create(&path)?;
     let transaction = database.begin_write()?;
     transaction.open_table(TableDefinition::<&[u8], &[u8]>::new("state"))?;
     transaction.commit()?;
-    drop(database);
+    Ok(path)
+}
+
+#[test]
+fn format_1_file_stays_unchanged() -> Result<(), BoxError> {
+    let dir = TempDir::new()?;
+    let paths = [format_1_file(dir.path().join("1.redb"))?];
     let before = contents(&paths);
-    assert_eq!(restore("map", &paths)?, []);
+    let text = restore("map", &paths, &RestoreOptions::default())?.to_string();
+    assert!(text.starts_with("files in format 1: 1;"), "{text}");
     assert!(contents(&paths) == before);
     Ok(())
 }
