@@ -179,6 +179,7 @@ impl<C: Client> Simulation<C> {
                 lock(&summary).undecided += 1;
                 return Ok(());
             }
+            lock(&summary).inconclusive += usize::from(run.is_inconclusive);
             lock(&summary).add(
                 &plan,
                 &simulation.clients,
@@ -221,12 +222,20 @@ impl<C: Client> Simulation<C> {
     /// If a model or an invariant is violated, a [fact](gorums_runtime::facts) has two values, a replica or a client
     /// panics, the system does not recover in time, or a replica does not start.
     pub fn run(self, seed: u64) -> Result<History<C::Operation, C::Outcome>, Failure> {
-        let run = self.run_plan(&self.plan(seed)?, trace_level(), KindCheck::Skip);
+        let plan = self.plan(seed)?;
+        let run = self.run_plan(&plan, trace_level(), KindCheck::Skip);
         let Run { result, trace, .. } = run;
         if run.is_undecided {
             watchdog::report(&format!(
                 "warning: SEED={seed} lost too many operations to check its history"
             ));
+        }
+        if let Ok(history) = &result {
+            let mut summary = Summary::default();
+            summary.add(&plan, &self.clients, history, &trace, None);
+            if let Some(warning) = summary.warning() {
+                eprintln!("warning: SEED={seed}: {warning}");
+            }
         }
         if let Err(failure) = &result
             && seeds::is_single()
@@ -270,8 +279,8 @@ impl<C: Client> Simulation<C> {
             checks_recovery,
             &|environment| workload.run(environment).boxed_local(),
         );
-        let mut warning = None;
-        if workload.has_passed() && !result.as_ref().is_err_and(|it| it.is::<Disagreement>()) {
+        let mut warning = workload.warning.take();
+        if workload.only_warns.get() && !result.as_ref().is_err_and(|it| it.is::<Disagreement>()) {
             warning = mem::replace(&mut result, Ok(())).err();
         }
         let mut result = workload.check(result);
@@ -279,10 +288,12 @@ impl<C: Client> Simulation<C> {
         if is_undecided {
             result = Ok(workload.history());
         }
+        let is_inconclusive = workload.is_inconclusive.get();
         Run {
             result,
             trace,
             warning,
+            is_inconclusive,
             is_undecided,
         }
     }
@@ -295,6 +306,8 @@ struct Run<C: Client> {
     warning: Option<Failure>,
     /// Whether the run passes only because its plan is too [extreme](Plan::is_extreme) for the model.
     is_undecided: bool,
+    /// Whether the progress of a rare kind of operation is unknown.
+    is_inconclusive: bool,
 }
 
 fn trace_level() -> Level {

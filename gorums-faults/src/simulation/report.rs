@@ -118,11 +118,14 @@ pub(super) fn explain(seed: u64, failure: &Failure, trace: &Trace) -> Explanatio
     let text = failure.to_string();
     let headline = text.lines().next().unwrap_or_default();
     let title = format!("SEED={seed}: {}", headline.trim_end_matches([':', ' ']));
-    let focus = match (timeline(failure), failure.downcast_ref::<Disagreement>()) {
-        (Some(timeline), _) => Focus::Operations(timeline.highlighted()),
-        (_, Some(disagreement)) => Focus::Fact(&disagreement.subject),
-        _ if failure.is::<NotRecovered>() => Focus::Stall,
-        _ => Focus::End,
+    let focus = if let Some(timeline) = timeline(failure) {
+        Focus::Operations(timeline.highlighted())
+    } else if let Some(Disagreement { subject, .. }) = failure.downcast_ref() {
+        Focus::Fact(subject)
+    } else if let Some(NotRecovered { example, .. }) = failure.downcast_ref() {
+        Focus::Operations(example.as_slice())
+    } else {
+        Focus::End
     };
     trace.explain(&title, &focus)
 }

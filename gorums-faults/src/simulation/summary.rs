@@ -8,6 +8,7 @@ use crate::clients::{Client, Clients, HistoryOf};
 use crate::seeds::Failure;
 use crate::text::{escape_lines, shorten};
 use crate::trace::Trace;
+use crate::workload::MIN_LOSSES;
 
 const MAX_KINDS_CHARS: usize = 200;
 
@@ -18,8 +19,8 @@ pub(super) struct Summary {
     invoked: usize,
     has_checks: bool,
     faults: BTreeMap<String, usize>,
-    /// Whether an operation of each kind has returned in any run.
-    kinds: BTreeMap<String, bool>,
+    /// The numbers of returned and of lost operations of each kind.
+    kinds: BTreeMap<String, [usize; 2]>,
     /// The number of runs with a warning, and the one with the smallest seed.
     warnings: usize,
     first_warning: Option<(u64, Failure)>,
@@ -27,6 +28,7 @@ pub(super) struct Summary {
     without_outage: Option<&'static str>,
     /// The number of further runs, whose histories the model could not decide.
     pub(super) undecided: usize,
+    pub(super) inconclusive: usize,
 }
 
 impl Summary {
@@ -50,7 +52,7 @@ impl Summary {
         // A kind that is too rare to stall one run still shows here.
         for entry in entries {
             if let Some(kind) = clients.kind(&entry.operation) {
-                *self.kinds.entry(kind).or_default() |= entry.returned.is_some();
+                self.kinds.entry(kind).or_default()[usize::from(entry.returned.is_none())] += 1;
             }
         }
         if let Some(warning) = warning {
@@ -88,12 +90,11 @@ impl Summary {
                 escape_lines(failure),
             ));
         }
-        let (kind, _) = self
-            .kinds
-            .iter()
-            .find(|(_, has_returned)| !**has_returned)?;
+        let mut kinds = self.kinds.iter();
+        let (kind, [_, lost]) =
+            kinds.find(|(_, [returned, lost])| *returned == 0 && *lost >= MIN_LOSSES)?;
         Some(format!(
-            "no `{kind}` returned in any seed. If that is correct, exempt it with `Clients::kinds`."
+            "no `{kind}` returned in {lost} attempts. If that is correct, exempt it with `Clients::kinds`."
         ))
     }
 }
@@ -157,6 +158,13 @@ impl Display for Summary {
         }
         if let Some(reason) = self.without_outage {
             write!(f, "\nprogress with replicas down was not checked; {reason}")?;
+        }
+        if self.inconclusive > 0 {
+            write!(
+                f,
+                "\nseeds in which a lost kind of operation was too rare to check its progress: {}",
+                self.inconclusive
+            )?;
         }
         if self.undecided > 0 {
             write!(

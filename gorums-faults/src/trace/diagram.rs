@@ -473,12 +473,7 @@ mod tests {
 
     #[test]
     fn a_run_without_events_can_be_drawn() {
-        for focus in [
-            Focus::Operations(&[1]),
-            Focus::Fact(""),
-            Focus::Stall,
-            Focus::End,
-        ] {
+        for focus in [Focus::Operations(&[1]), Focus::Fact(""), Focus::End] {
             assert!(draw(&[], "", &focus).ends_with("</svg>\n"));
         }
     }

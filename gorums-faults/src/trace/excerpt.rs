@@ -31,8 +31,6 @@ pub(crate) enum Focus<'a> {
     Operations(&'a [u64]),
     /// The subject of a fact with two values.
     Fact(&'a str),
-    /// The operations that did not return in the last phase.
-    Stall,
     /// The panic that ended the run, if any.
     End,
 }
@@ -54,10 +52,10 @@ pub(crate) struct Excerpt<'a> {
 impl<'a> Excerpt<'a> {
     pub(super) fn new(events: &'a [(Duration, Event)], focus: &Focus<'_>) -> Self {
         let culprits = culprits(events, focus);
-        let last = match focus {
-            Focus::Operations(_) => culprits.iter().max().map(|index| events[*index].0),
-            _ => None,
-        };
+        // A history is checked after its run, which may have gone on long after the failure.
+        let has_returned = |index: &usize| matches!(events[*index].1, Event::Return { .. });
+        let last = culprits.iter().max().map(|index| events[*index].0);
+        let last = last.filter(|_| culprits.last().is_some_and(has_returned));
         let len = events.partition_point(|(time, _)| last.is_none_or(|last| *time <= last));
         let events = &events[..len];
         let faults = latest(events, MAX_FAULTS, |it| matches!(it, Event::Fault { .. }));
@@ -254,18 +252,6 @@ fn culprits(events: &[(Duration, Event)], focus: &Focus<'_>) -> Vec<usize> {
                 .chain(statements.first())
                 .copied()
                 .collect()
-        }
-        Focus::Stall => {
-            let phase = latest(events, 1, |it| matches!(it, Event::Phase(_)));
-            let since = phase.first().copied().unwrap_or(0);
-            let is_lost = |it: &Event| matches!(it, Event::Return { is_lost: true, .. });
-            let lost = latest(events, 1, is_lost)
-                .pop()
-                .filter(|index| *index > since);
-            let hanging = (since..events.len()).filter(|index| {
-                matches!(&events[*index].1, Event::Invoke { invoked, .. } if operation(invoked) == Some(*index))
-            });
-            lost.into_iter().chain(hanging).take(1).collect()
         }
         Focus::End => latest(events, 1, |it| matches!(it, Event::Panic { .. })),
     }

@@ -22,7 +22,7 @@ use crate::seeds::Failure;
 use crate::timeline::{Bar, Timeline};
 use crate::trace::{Event, Trace};
 
-pub(crate) use progress::kind_of;
+pub(crate) use progress::{MIN_LOSSES, kind_of};
 pub(crate) use recovery::{KindCheck, NotRecovered, Outage, Recovery};
 
 /// How many operations are shown when an invariant fails.
@@ -67,6 +67,12 @@ pub(crate) struct Workload<'a, C: Client> {
     kind_check: KindCheck,
     /// The history of a run that has passed, and continues only for [`KindCheck::Warn`].
     passed: OnceCell<HistoryOf<C>>,
+    /// Whether those further operations are running.
+    pub(crate) only_warns: Cell<bool>,
+    /// Their failure.
+    pub(crate) warning: Cell<Option<Failure>>,
+    /// Whether a kind of operation was lost, and then too rare to tell if it makes progress.
+    pub(crate) is_inconclusive: Cell<bool>,
 }
 
 impl<'a, C: Client> Workload<'a, C> {
@@ -84,6 +90,9 @@ impl<'a, C: Client> Workload<'a, C> {
                 kind_check
             },
             passed: OnceCell::new(),
+            only_warns: Cell::new(false),
+            warning: Cell::new(None),
+            is_inconclusive: Cell::new(false),
         }
     }
 
@@ -115,11 +124,6 @@ impl<'a, C: Client> Workload<'a, C> {
         self.check_recovery(&mut sessions, recovery).await
     }
 
-    /// Returns whether the run has passed, so that a later failure is only a [warning](KindCheck::Warn).
-    pub(crate) fn has_passed(&self) -> bool {
-        self.passed.get().is_some()
-    }
-
     /// Returns the operations that decide whether the run passes.
     pub(crate) fn history(&self) -> HistoryOf<C> {
         let passed = self.passed.get().cloned();
@@ -130,10 +134,16 @@ impl<'a, C: Client> Workload<'a, C> {
     pub(crate) fn check(&self, run: Result<(), Failure>) -> Result<HistoryOf<C>, Failure> {
         let history = self.history();
         let check = || {
-            self.clients
-                .models
-                .iter()
-                .try_for_each(|check| check(&history, &self.times.borrow()))
+            let mut result = Ok(());
+            for check in &self.clients.models {
+                match check(&history, &self.times.borrow()) {
+                    Ok(()) => {}
+                    // Another model may still find a violation.
+                    undecided @ Err(CheckError::Undecided { .. }) => result = undecided,
+                    violation => return violation,
+                }
+            }
+            result
         };
         let Err(mut failure) = run else {
             check()?;
@@ -225,7 +235,7 @@ impl<'a, C: Client> Workload<'a, C> {
         };
         pending.returned(outcome);
         self.record_time();
-        if self.has_passed() {
+        if self.only_warns.get() {
             return Ok(true);
         }
         self.recorder.with_history(|history| {

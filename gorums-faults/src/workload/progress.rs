@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Write};
 use std::time::Duration;
 
-/// How many operations the clients draw in search of a kind that they performed earlier.
+/// How many operations the clients draw in search of a kind.
 const MAX_SEARCH_OPERATIONS: usize = 40;
 
 /// Fewer losses may be bad luck, such as contention.
-const MIN_LOSSES: usize = 3;
+pub(crate) const MIN_LOSSES: usize = 10;
 
 const MAX_KIND_WORDS: usize = 12;
 const MAX_DEBUG_BYTES: usize = 2048;
@@ -52,6 +52,8 @@ pub(super) struct Progress {
     kinds: BTreeMap<String, Attempts>,
     /// The kind and start of each client's operation in flight.
     pending: BTreeMap<u32, (String, Duration)>,
+    /// The number of earlier operations.
+    earlier: usize,
     invoked: usize,
 }
 
@@ -65,15 +67,16 @@ struct Attempts {
 }
 
 impl Progress {
-    /// Adds a kind that the clients have performed earlier.
+    /// Adds an operation that the clients have performed earlier.
     pub(super) fn expect(&mut self, kind: String, has_returned: bool) {
+        self.earlier += 1;
         self.kinds.entry(kind).or_default().has_returned |= has_returned;
     }
 
     pub(super) fn invoke(&mut self, client: u32, kind: Option<String>, now: Duration) {
         self.invoked += 1;
         if let Some(kind) = kind {
-            self.expect(kind.clone(), false);
+            self.kinds.entry(kind.clone()).or_default();
             self.pending.insert(client, (kind, now));
         }
     }
@@ -91,6 +94,10 @@ impl Progress {
         }
     }
 
+    pub(super) fn has_returned(&self, kind: &str) -> bool {
+        self.kinds.get(kind).is_some_and(|it| it.has_returned)
+    }
+
     /// Returns whether the clients have stopped looking for kinds that they no longer draw.
     pub(super) fn has_searched(&self) -> bool {
         self.invoked >= MAX_SEARCH_OPERATIONS
@@ -98,10 +105,13 @@ impl Progress {
 
     /// Returns whether the clients can stop.
     pub(super) fn is_complete(&self) -> bool {
-        self.kinds.iter().all(|(kind, attempts)| {
-            let is_untried = attempts.losses == 0 && self.starts(kind).next().is_none();
-            attempts.has_returned || is_untried && self.has_searched()
-        })
+        // A short run may not have shown all kinds yet.
+        let knows_kinds = self.earlier + self.invoked >= MAX_SEARCH_OPERATIONS;
+        knows_kinds
+            && self.kinds.iter().all(|(kind, attempts)| {
+                let is_untried = attempts.losses == 0 && self.starts(kind).next().is_none();
+                attempts.has_returned || is_untried && self.has_searched()
+            })
     }
 
     /// Returns the kinds that have not returned within the `limit` that ends `now`, although the clients kept trying.
@@ -156,10 +166,10 @@ mod tests {
                 progress.finish(1, false, at(time));
             }
         };
-        lose("abandoned", &[0, 1, 2]);
-        lose("unlucky", &[1, 9]);
-        lose("failing", &[1, 2, 9]);
-        lose("recovered", &[1, 2, 9]);
+        lose("abandoned", &[2; MIN_LOSSES]);
+        lose("unlucky", &[9; MIN_LOSSES - 1]);
+        lose("failing", &[9; MIN_LOSSES]);
+        lose("recovered", &[9; MIN_LOSSES]);
         progress.expect("recovered".to_owned(), true);
         progress.expect("never drawn".to_owned(), false);
         progress.invoke(2, Some("hanging".to_owned()), at(1));

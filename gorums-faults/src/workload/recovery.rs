@@ -10,11 +10,18 @@ use tokio::time::{sleep, timeout};
 use super::progress::Progress;
 use super::{Session, Workload};
 use crate::clients::{Client, DEFAULT_PAUSE};
+use crate::history::Entry;
 use crate::host::Host;
 use crate::seeds::Failure;
 
 /// How many random operations a client must complete after the faults, if it names no last operations.
 const RECOVERY_OPERATIONS: usize = 3;
+
+/// An operation that cannot show progress is cancelled after this fraction of the recovery time, so that it does not block
+/// its client.
+const PATIENCE_DIVISOR: u32 = 20;
+
+type EntryOf<C> = Entry<<C as Client>::Operation, <C as Client>::Outcome>;
 
 /// The conditions after the fault phase.
 pub(crate) struct Recovery {
@@ -51,6 +58,8 @@ pub(crate) struct NotRecovered {
     symptom: String,
     returned: usize,
     invoked: usize,
+    /// The logical invocation time of an operation that shows the symptom.
+    pub(crate) example: Option<u64>,
 }
 
 impl<C: Client> Workload<'_, C> {
@@ -80,50 +89,72 @@ impl<C: Client> Workload<'_, C> {
         limit: Duration,
         healed: &str,
     ) -> Result<(), Failure> {
-        let not_recovered = |symptom| {
+        let first = self.recorder.with_history(|it| it.entries().len());
+        let not_recovered = |symptom, shows_it: &dyn Fn(&EntryOf<C>) -> bool| {
             self.recorder.with_history(|history| {
                 let entries = history.entries();
+                let lost = entries[first..]
+                    .iter()
+                    .filter(|it| it.returned.is_none() && shows_it(it));
+                let lost: Vec<_> = lost.map(|entry| entry.invoked).collect();
                 Failure::from(NotRecovered {
                     waited: limit,
                     healed: healed.to_owned(),
                     symptom,
                     returned: entries.iter().filter(|it| it.returned.is_some()).count(),
                     invoked: entries.len(),
+                    // The first may have failed for a passing reason, and the last was cut short.
+                    example: lost.get(lost.len().saturating_sub(1) / 2).copied(),
                 })
             })
         };
-        let first = self.recorder.with_history(|it| it.entries().len());
         let recovering = try_join_all(sessions.iter_mut().map(|session| self.recover(session)));
         let Ok(result) = timeout(limit, recovering).await else {
             let waiting = sessions.iter().filter(|session| !session.has_recovered);
             let waiting: Vec<_> = waiting.map(|it| Host::Client(it.number)).collect();
-            return Err(not_recovered(format!(
-                "it had still not served {}",
-                Host::list(&waiting)
-            )));
+            let symptom = format!("it had still not served {}", Host::list(&waiting));
+            return Err(not_recovered(symptom, &|it| {
+                waiting.contains(&Host::Client(it.client as u32))
+            }));
         };
         result?;
         match self.kind_check {
             KindCheck::Skip => return Ok(()),
-            KindCheck::Warn => drop(self.passed.set(self.recorder.history())),
+            KindCheck::Warn => {
+                self.passed.get_or_init(|| self.recorder.history());
+                self.only_warns.set(true);
+            }
             KindCheck::Require => {}
         }
 
         let progress = RefCell::new(self.progress_since(first));
+        let patience = limit / PATIENCE_DIVISOR;
         let trying = sessions
             .iter_mut()
-            .map(|it| self.try_all_kinds(it, &progress));
-        if let Ok(result) = timeout(limit, try_join_all(trying)).await {
+            .map(|it| self.try_all_kinds(it, &progress, patience));
+        let result = timeout(limit, try_join_all(trying)).await;
+        // What follows is part of every run, such as the destructors of the clients.
+        let only_warns = self.only_warns.take();
+        if let Ok(result) = result {
             return result.map(drop);
         }
-        let stalled = progress
-            .borrow()
-            .stalled(self.elapsed(), limit)
-            .join("` or `");
+        let progress = progress.into_inner();
+        let stalled = progress.stalled(self.elapsed(), limit);
         if stalled.is_empty() {
+            self.is_inconclusive.set(true);
             return Ok(());
         }
-        Err(not_recovered(format!("no `{stalled}` had returned")))
+        let symptom = format!("no `{}` had returned", stalled.join("` or `"));
+        let failure = not_recovered(symptom, &|entry| {
+            self.clients
+                .kind(&entry.operation)
+                .is_some_and(|kind| stalled.contains(&&*kind))
+        });
+        if !only_warns {
+            return Err(failure);
+        }
+        self.warning.set(Some(failure));
+        Ok(())
     }
 
     /// Returns the kinds in the history. Only the operations from the index `first` on count as progress.
@@ -168,15 +199,23 @@ impl<C: Client> Workload<'_, C> {
         &self,
         session: &mut Session<C>,
         progress: &RefCell<Progress>,
+        patience: Duration,
     ) -> Result<(), Failure> {
         let mut attempt = 0;
         while !progress.borrow().is_complete() {
             let operation = self.next_operation(session);
             let kind = self.clients.kind(&operation);
+            let matters = kind
+                .as_ref()
+                .is_some_and(|kind| !progress.borrow().has_returned(kind));
             progress
                 .borrow_mut()
                 .invoke(session.number, kind, self.elapsed());
-            let has_returned = self.perform(session, &operation).await?;
+            let performing = self.perform(session, &operation);
+            let has_returned = match matters {
+                true => performing.await?,
+                false => timeout(patience, performing).await.unwrap_or(Ok(false))?,
+            };
             progress
                 .borrow_mut()
                 .finish(session.number, has_returned, self.elapsed());

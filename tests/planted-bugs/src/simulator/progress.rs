@@ -1,5 +1,6 @@
 //! Systems that return no wrong result, but do not make progress.
 
+use std::mem;
 use std::time::Duration;
 
 use gorums_faults::models::registers::{Operation, Outcome, Registers};
@@ -19,6 +20,8 @@ enum Defect {
     WritesFail,
     WritesHang,
     WritesFailSlowly,
+    /// Writes fail, and reads of a client's own choice never return.
+    WritesFailAndReadsBlock,
     /// Only replicas that have never restarted let a write start.
     WritesStopAfterARestart,
     NeedsAllReplicas,
@@ -30,6 +33,7 @@ struct Asking {
     replicas: AbdConfiguration,
     defect: Option<Defect>,
     has_last: bool,
+    is_drawn: bool,
 }
 
 impl Client for Asking {
@@ -37,10 +41,17 @@ impl Client for Asking {
     type Outcome = Outcome<u64>;
 
     fn next(&mut self, number: u64, rng: &mut Rng) -> Self::Operation {
+        self.is_drawn = true;
         self.user.next(number, rng)
     }
 
     async fn perform(&mut self, operation: &Self::Operation) -> Option<Self::Outcome> {
+        if mem::take(&mut self.is_drawn)
+            && self.defect == Some(Defect::WritesFailAndReadsBlock)
+            && *operation == Operation::Read(())
+        {
+            std::future::pending::<()>().await;
+        }
         if let Operation::Write(..) = operation {
             let call = self.replicas.time(Empty {});
             let call = call.with_timeout(Duration::from_millis(300));
@@ -79,6 +90,7 @@ fn clients(defect: Option<Defect>, has_last: bool) -> Clients<Asking> {
         replicas: AbdConfiguration::new(manager.configuration()),
         defect,
         has_last,
+        is_drawn: false,
     };
     Clients::new(2, client).model(Registers::new(0))
 }
@@ -87,7 +99,10 @@ fn simulation_of(defect: Option<Defect>, clients: Clients<Asking>) -> Simulation
     let replica = move |_: &System, disk: Disk| {
         let refuses = match defect {
             Some(Defect::WritesStopAfterARestart) => !disk.load().is_empty(),
-            _ => defect == Some(Defect::WritesFail),
+            _ => matches!(
+                defect,
+                Some(Defect::WritesFail | Defect::WritesFailAndReadsBlock)
+            ),
         };
         Server::new(Replica::start(disk, None)).intercept(RefusesTime(refuses))
     };
@@ -120,6 +135,42 @@ fn a_kind_of_operation_that_never_returns_fails_the_run() {
             &["after all faults healed, no `Write` had returned"],
         );
     }
+}
+
+#[test]
+fn blocking_operations_do_not_hide_a_stalled_kind() {
+    for seed in 0..4 {
+        let simulation = simulation(Defect::WritesFailAndReadsBlock, true);
+        let failure = simulation.tolerates(0).run(seed).unwrap_err();
+        assert_contains(&failure.to_string(), &["no `Write`"]);
+    }
+}
+
+#[test]
+#[should_panic(expected = "a client panicked: last check")]
+fn a_panic_in_the_destructor_of_a_client_is_not_a_warning() {
+    struct Checking(User);
+    impl Client for Checking {
+        type Operation = Operation<(), u64>;
+        type Outcome = Outcome<u64>;
+
+        fn next(&mut self, number: u64, rng: &mut Rng) -> Self::Operation {
+            self.0.next(number, rng)
+        }
+
+        async fn perform(&mut self, operation: &Self::Operation) -> Option<Self::Outcome> {
+            self.0.perform(operation).await
+        }
+    }
+    impl Drop for Checking {
+        fn drop(&mut self) {
+            panic!("last check");
+        }
+    }
+    Simulation::seeds(0..1, |_| {
+        let clients = Clients::new(1, |manager| Checking(User::new(&manager, None)));
+        Simulation::new(1, |_, disk| Replica::start(disk, None), clients)
+    });
 }
 
 #[test]
