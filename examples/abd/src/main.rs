@@ -13,7 +13,7 @@ use harness::serve::Protocol;
 const PROTOCOL: Protocol = Protocol {
     name: "abd",
     has_founders: false,
-    replacement: "stop all clients, read every register with a client whose --peers are the other members, and then \
+    replacement: "stop all clients, read every register with the full --peers list while this member is down, and then \
                   replace this member in every --peers list with one that has a new id",
 };
 

@@ -206,6 +206,32 @@ impl Runbook<'_> {
         site.expect("continued")
     }
 
+    /// Checks that one read lets a register replace a lost member, even if another member missed the last write.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn reads_before_replacing_a_member(self) -> Result<(), Failure> {
+        let site = Site::new(self)?;
+        let mut members = site.start_all("old")?;
+        members[0].kill()?;
+        site.write("saved")?;
+        members[0].start()?;
+        members[2].kill()?;
+        site.expect("saved")?;
+
+        // The new member will be empty, so member 1 must have the value by now.
+        members[1].kill()?;
+        let alone = ["client", "--peers", "1=unix:1.sock", "--timeout", "10000"];
+        let output = run_in(
+            site.root.path(),
+            self.binary,
+            &alone,
+            &format!("{}\n", self.read),
+        )?;
+        contains(&stdout(output)?, "saved")
+    }
+
     /// Checks that a member exits with the cause when a write fails, and starts with the same file once the cause is gone.
     ///
     /// # Errors

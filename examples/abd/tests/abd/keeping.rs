@@ -55,5 +55,5 @@ fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>
 
 #[test]
 fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
-    KEEPER.notices_lost_state("whose --peers are the other members")
+    KEEPER.notices_lost_state("with the full --peers list")
 }

@@ -57,3 +57,8 @@ fn start_with_an_old_directory_is_remedied_as_the_runbook_says() -> Result<(), F
 fn reads_repair_copies_from_different_times() -> Result<(), Failure> {
     RUNBOOK.repairs_registers_from_different_times()
 }
+
+#[test]
+fn a_read_prepares_the_replacement_of_a_member() -> Result<(), Failure> {
+    RUNBOOK.reads_before_replacing_a_member()
+}
