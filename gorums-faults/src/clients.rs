@@ -28,7 +28,8 @@ pub trait Client {
     fn next(&mut self, number: u64, rng: &mut Rng) -> Self::Operation;
 
     /// Performs an operation. Returns `None` if the operation is *lost*: it may or may not take effect, as after a
-    /// timeout. An operation that is in flight when the faults heal is cancelled, and also counts as lost.
+    /// timeout. An operation that is in flight when the faults heal is cancelled, and also counts as lost. So is
+    /// one that blocks its client while [progress](crate#progress) is checked, if its kind is exempt or has already returned.
     fn perform(
         &mut self,
         operation: &Self::Operation,

@@ -81,7 +81,8 @@ pub(super) fn run<'a>(
     let MainLoop {
         executor, clients, ..
     } = main_loop;
-    executor.block_on(async { drop(clients) });
+    // A run that is cut short already has its result, so the destructors of its clients may panic.
+    let _ = capture(Host::Clients, || executor.block_on(async { drop(clients) }));
     executor.kill();
     result
 }

@@ -14,7 +14,6 @@ mod summary;
 mod world;
 
 use std::fmt::{self, Debug, Formatter};
-use std::mem;
 use std::ops::Range;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -32,7 +31,7 @@ use crate::sync::lock;
 use crate::text::escape_lines;
 use crate::trace::{Formats, Level, Trace};
 use crate::watchdog;
-use crate::workload::{KindCheck, Workload};
+use crate::workload::{KindCheck, KindReport, Workload};
 
 use plan::{Plan, Settings};
 use summary::Summary;
@@ -169,24 +168,24 @@ impl<C: Client> Simulation<C> {
     /// has the seed, the failure, those faults, and the path of a space-time diagram.
     #[track_caller]
     pub fn seeds(seeds: Range<u64>, simulation: impl Fn(u64) -> Self + Sync) {
+        let create = &simulation;
         let summary = Mutex::new(Summary::default());
         let run = |seed| {
             let simulation = simulation(seed);
             let plan = simulation.plan(seed)?;
-            let run = simulation.run_plan(&plan, trace_level(), KindCheck::Warn);
+            let mut run = simulation.run_plan(&plan, trace_level(), KindCheck::Warn);
+            if run.failed_late {
+                // The test has not asked for the further operations, and may not expect them.
+                let warning = run.result.err();
+                run = create(seed).run_plan(&plan, Level::Faults, KindCheck::Skip);
+                run.kinds.warning = warning;
+            }
             let history = run.result?;
             if run.is_undecided {
                 lock(&summary).undecided += 1;
                 return Ok(());
             }
-            lock(&summary).inconclusive += usize::from(run.is_inconclusive);
-            lock(&summary).add(
-                &plan,
-                &simulation.clients,
-                &history,
-                &run.trace,
-                run.warning,
-            );
+            lock(&summary).add(&plan, &simulation.clients, &history, &run.trace, run.kinds);
             Ok(())
         };
         let Some((seed, failure)) = seeds::first_failure(&seeds::selected(seeds), &run) else {
@@ -197,8 +196,12 @@ impl<C: Client> Simulation<C> {
             }
             return println!("{summary}");
         };
+        let kind_check = match failure.is::<Disagreement>() {
+            true => KindCheck::Warn,
+            false => KindCheck::Skip,
+        };
         let rerun = |plan: &Plan, level| {
-            let run = simulation(seed).run_plan(plan, level, KindCheck::Warn);
+            let run = simulation(seed).run_plan(plan, level, kind_check);
             (run.result.err(), run.trace)
         };
         let report = match simulation(seed).plan(seed) {
@@ -232,7 +235,7 @@ impl<C: Client> Simulation<C> {
         }
         if let Ok(history) = &result {
             let mut summary = Summary::default();
-            summary.add(&plan, &self.clients, history, &trace, None);
+            summary.add(&plan, &self.clients, history, &trace, KindReport::default());
             if let Some(warning) = summary.warning() {
                 eprintln!("warning: SEED={seed}: {warning}");
             }
@@ -272,28 +275,26 @@ impl<C: Client> Simulation<C> {
         let trace = Trace::new(level, self.formats.clone());
         let workload = Workload::new(&self.clients, &trace, kind_check);
         let checks_recovery = self.clients.checks_recovery;
-        let mut result = main_loop::run(
+        let result = main_loop::run(
             plan,
             &*self.replica,
             &trace,
             checks_recovery,
             &|environment| workload.run(environment).boxed_local(),
         );
-        let mut warning = workload.warning.take();
-        if workload.only_warns.get() && !result.as_ref().is_err_and(|it| it.is::<Disagreement>()) {
-            warning = mem::replace(&mut result, Ok(())).err();
-        }
+        let failed_late =
+            workload.has_passed() && result.as_ref().is_err_and(|it| !it.is::<Disagreement>());
         let mut result = workload.check(result);
         let is_undecided = plan.is_extreme && result.as_ref().is_err_and(seeds::is_undecided);
         if is_undecided {
             result = Ok(workload.history());
         }
-        let is_inconclusive = workload.is_inconclusive.get();
+        let kinds = workload.report.take();
         Run {
             result,
             trace,
-            warning,
-            is_inconclusive,
+            kinds,
+            failed_late,
             is_undecided,
         }
     }
@@ -302,12 +303,11 @@ impl<C: Client> Simulation<C> {
 struct Run<C: Client> {
     result: Result<HistoryOf<C>, Failure>,
     trace: Trace,
-    /// The failure of a check that the test has not asked for.
-    warning: Option<Failure>,
+    kinds: KindReport,
+    /// Whether the run failed only after it had passed, in the operations for [`KindCheck::Warn`].
+    failed_late: bool,
     /// Whether the run passes only because its plan is too [extreme](Plan::is_extreme) for the model.
     is_undecided: bool,
-    /// Whether the progress of a rare kind of operation is unknown.
-    is_inconclusive: bool,
 }
 
 fn trace_level() -> Level {

@@ -1,6 +1,6 @@
 //! The summary of the runs that passed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
 
 use super::plan::Plan;
@@ -8,7 +8,7 @@ use crate::clients::{Client, Clients, HistoryOf};
 use crate::seeds::Failure;
 use crate::text::{escape_lines, shorten};
 use crate::trace::Trace;
-use crate::workload::MIN_LOSSES;
+use crate::workload::{KindReport, MIN_LOSSES};
 
 const MAX_KINDS_CHARS: usize = 200;
 
@@ -28,7 +28,9 @@ pub(super) struct Summary {
     without_outage: Option<&'static str>,
     /// The number of further runs, whose histories the model could not decide.
     pub(super) undecided: usize,
-    pub(super) inconclusive: usize,
+    inconclusive: usize,
+    /// The kinds that have returned after the faults in any run, if that was checked.
+    proven: Option<BTreeSet<String>>,
 }
 
 impl Summary {
@@ -38,7 +40,7 @@ impl Summary {
         clients: &Clients<C>,
         history: &HistoryOf<C>,
         trace: &Trace,
-        warning: Option<Failure>,
+        report: KindReport,
     ) {
         let entries = history.entries();
         self.returned.push(
@@ -55,7 +57,11 @@ impl Summary {
                 self.kinds.entry(kind).or_default()[usize::from(entry.returned.is_none())] += 1;
             }
         }
-        if let Some(warning) = warning {
+        self.inconclusive += usize::from(report.is_inconclusive);
+        if let Some(returned) = report.returned {
+            self.proven.get_or_insert_default().extend(returned);
+        }
+        if let Some(warning) = report.warning {
             self.warnings += 1;
             if self
                 .first_warning
@@ -155,6 +161,19 @@ impl Display for Summary {
                 "\nkinds of operations: {}",
                 shorten(&kinds.join(", "), MAX_KINDS_CHARS)
             )?,
+        }
+        let mut unproven = kinds;
+        unproven.retain(|kind| {
+            self.proven
+                .as_ref()
+                .is_some_and(|proven| !proven.contains(*kind))
+        });
+        if !unproven.is_empty() {
+            let unproven = shorten(&unproven.join(", "), MAX_KINDS_CHARS);
+            write!(
+                f,
+                "\nkinds that never returned after the faults: {unproven}"
+            )?;
         }
         if let Some(reason) = self.without_outage {
             write!(f, "\nprogress with replicas down was not checked; {reason}")?;

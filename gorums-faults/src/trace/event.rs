@@ -20,6 +20,10 @@ pub(crate) enum Event {
         is_lost: bool,
         text: String,
     },
+    /// The simulator drops an operation that blocks the check of the progress.
+    Cancel {
+        host: Host,
+    },
     Send {
         from: Host,
         to: Host,
@@ -87,6 +91,7 @@ impl Event {
             | Self::Fact { host, .. }
             | Self::Note { host, .. }
             | Self::Panic { host, .. }
+            | Self::Cancel { host }
             | Self::Restart { host } => Some(*host),
             Self::Fault { hosts, .. } => hosts.first().copied(),
             Self::Repair(_) | Self::Phase(_) => None,
@@ -144,6 +149,7 @@ pub(super) fn line(events: &[(Duration, Event)], index: usize) -> String {
             Some(until) => format!("{text} for {} ms{remark}", (until - *time).as_millis()),
             None => format!("{text}{remark}"),
         },
+        Event::Cancel { host } => format!("cancel the slow operation of {host}"),
         Event::Restart { host } => format!("restart {host}"),
         Event::Panic { text, .. } | Event::Repair(text) => text.clone(),
         Event::Phase(text) => (*text).to_owned(),

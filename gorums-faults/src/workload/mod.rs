@@ -23,7 +23,7 @@ use crate::timeline::{Bar, Timeline};
 use crate::trace::{Event, Trace};
 
 pub(crate) use progress::{MIN_LOSSES, kind_of};
-pub(crate) use recovery::{KindCheck, NotRecovered, Outage, Recovery};
+pub(crate) use recovery::{KindCheck, KindReport, NotRecovered, Outage, Recovery};
 
 /// How many operations are shown when an invariant fails.
 const SHOWN_OPERATIONS: usize = 8;
@@ -67,12 +67,7 @@ pub(crate) struct Workload<'a, C: Client> {
     kind_check: KindCheck,
     /// The history of a run that has passed, and continues only for [`KindCheck::Warn`].
     passed: OnceCell<HistoryOf<C>>,
-    /// Whether those further operations are running.
-    pub(crate) only_warns: Cell<bool>,
-    /// Their failure.
-    pub(crate) warning: Cell<Option<Failure>>,
-    /// Whether a kind of operation was lost, and then too rare to tell if it makes progress.
-    pub(crate) is_inconclusive: Cell<bool>,
+    pub(crate) report: RefCell<KindReport>,
 }
 
 impl<'a, C: Client> Workload<'a, C> {
@@ -90,9 +85,7 @@ impl<'a, C: Client> Workload<'a, C> {
                 kind_check
             },
             passed: OnceCell::new(),
-            only_warns: Cell::new(false),
-            warning: Cell::new(None),
-            is_inconclusive: Cell::new(false),
+            report: RefCell::default(),
         }
     }
 
@@ -122,6 +115,11 @@ impl<'a, C: Client> Workload<'a, C> {
             return Ok(());
         }
         self.check_recovery(&mut sessions, recovery).await
+    }
+
+    /// Returns whether the run has passed, and has continued only for [`KindCheck::Warn`].
+    pub(crate) fn has_passed(&self) -> bool {
+        self.passed.get().is_some()
     }
 
     /// Returns the operations that decide whether the run passes.
@@ -235,7 +233,7 @@ impl<'a, C: Client> Workload<'a, C> {
         };
         pending.returned(outcome);
         self.record_time();
-        if self.only_warns.get() {
+        if self.has_passed() {
             return Ok(true);
         }
         self.recorder.with_history(|history| {

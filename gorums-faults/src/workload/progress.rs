@@ -16,7 +16,7 @@ const MAX_DEBUG_BYTES: usize = 2048;
 /// Derives an operation's kind from the names of the types and variants in its `Debug` output.
 pub(crate) fn kind_of(operation: &impl Debug) -> String {
     let mut prefix = Prefix(String::new());
-    // An error only means that the prefix is full.
+    // The words before an error in the `Debug` impl still name the kind.
     let _ = write!(prefix, "{operation:?}");
     let text = prefix.0.replace(r"\\", "").replace("\\\"", "");
     let unquoted = text.split('"').step_by(2);
@@ -34,15 +34,15 @@ pub(crate) fn kind_of(operation: &impl Debug) -> String {
     kind.join(" ")
 }
 
-/// The start of a text that may be long.
+/// A text that omits the parts that would make it too long.
 struct Prefix(String);
 
 impl Write for Prefix {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        if self.0.len() + text.len() > MAX_DEBUG_BYTES {
-            return Err(fmt::Error);
+        if self.0.len() + text.len() <= MAX_DEBUG_BYTES {
+            self.0.push_str(text);
         }
-        self.0.write_str(text)
+        Ok(())
     }
 }
 
@@ -96,6 +96,14 @@ impl Progress {
 
     pub(super) fn has_returned(&self, kind: &str) -> bool {
         self.kinds.get(kind).is_some_and(|it| it.has_returned)
+    }
+
+    pub(super) fn returned(&self) -> Vec<String> {
+        let kinds = self.kinds.keys();
+        kinds
+            .filter(|kind| self.has_returned(kind))
+            .cloned()
+            .collect()
     }
 
     /// Returns whether the clients have stopped looking for kinds that they no longer draw.

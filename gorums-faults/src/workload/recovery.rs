@@ -13,13 +13,13 @@ use crate::clients::{Client, DEFAULT_PAUSE};
 use crate::history::Entry;
 use crate::host::Host;
 use crate::seeds::Failure;
+use crate::trace::Event;
 
 /// How many random operations a client must complete after the faults, if it names no last operations.
 const RECOVERY_OPERATIONS: usize = 3;
 
-/// An operation that cannot show progress is cancelled after this fraction of the recovery time, so that it does not block
-/// its client.
-const PATIENCE_DIVISOR: u32 = 20;
+/// The max duration of a check that only warns. A test may have set a recovery time that it never expects to use.
+const MAX_WARNING_TIME: Duration = Duration::from_secs(100);
 
 type EntryOf<C> = Entry<<C as Client>::Operation, <C as Client>::Outcome>;
 
@@ -35,6 +35,17 @@ pub(crate) struct Outage {
     pub(crate) replicas: Vec<Host>,
     /// Brings them back when it is awaited.
     pub(crate) end: LocalBoxFuture<'static, ()>,
+}
+
+/// The outcome of the check of the kinds, in a run that it has not failed.
+#[derive(Default)]
+pub(crate) struct KindReport {
+    /// The kinds that returned after the faults, or `None` if the check did not run.
+    pub(crate) returned: Option<Vec<String>>,
+    /// Whether a kind was lost, and then too rare to tell if it makes progress.
+    pub(crate) is_inconclusive: bool,
+    /// A failure under [`KindCheck::Warn`].
+    pub(crate) warning: Option<Failure>,
 }
 
 /// What to do about the progress of each kind of operation, unless the clients [name their kinds](crate::Clients::kinds).
@@ -86,11 +97,11 @@ impl<C: Client> Workload<'_, C> {
     async fn check_progress(
         &self,
         sessions: &mut [Session<C>],
-        limit: Duration,
+        mut limit: Duration,
         healed: &str,
     ) -> Result<(), Failure> {
         let first = self.recorder.with_history(|it| it.entries().len());
-        let not_recovered = |symptom, shows_it: &dyn Fn(&EntryOf<C>) -> bool| {
+        let not_recovered = |limit, symptom, shows_it: &dyn Fn(&EntryOf<C>) -> bool| {
             self.recorder.with_history(|history| {
                 let entries = history.entries();
                 let lost = entries[first..]
@@ -113,7 +124,7 @@ impl<C: Client> Workload<'_, C> {
             let waiting = sessions.iter().filter(|session| !session.has_recovered);
             let waiting: Vec<_> = waiting.map(|it| Host::Client(it.number)).collect();
             let symptom = format!("it had still not served {}", Host::list(&waiting));
-            return Err(not_recovered(symptom, &|it| {
+            return Err(not_recovered(limit, symptom, &|it| {
                 waiting.contains(&Host::Client(it.client as u32))
             }));
         };
@@ -122,38 +133,38 @@ impl<C: Client> Workload<'_, C> {
             KindCheck::Skip => return Ok(()),
             KindCheck::Warn => {
                 self.passed.get_or_init(|| self.recorder.history());
-                self.only_warns.set(true);
+                limit = limit.min(MAX_WARNING_TIME);
             }
             KindCheck::Require => {}
         }
 
         let progress = RefCell::new(self.progress_since(first));
-        let patience = limit / PATIENCE_DIVISOR;
+        // This allows for a client that fails over in every operation.
+        let patience = limit / 10 + 2 * self.slowest_since(first);
         let trying = sessions
             .iter_mut()
             .map(|it| self.try_all_kinds(it, &progress, patience));
         let result = timeout(limit, try_join_all(trying)).await;
-        // What follows is part of every run, such as the destructors of the clients.
-        let only_warns = self.only_warns.take();
+        let (progress, mut report) = (progress.into_inner(), self.report.borrow_mut());
+        report.returned = Some(progress.returned());
         if let Ok(result) = result {
             return result.map(drop);
         }
-        let progress = progress.into_inner();
         let stalled = progress.stalled(self.elapsed(), limit);
         if stalled.is_empty() {
-            self.is_inconclusive.set(true);
+            report.is_inconclusive |= !progress.is_complete();
             return Ok(());
         }
         let symptom = format!("no `{}` had returned", stalled.join("` or `"));
-        let failure = not_recovered(symptom, &|entry| {
+        let failure = not_recovered(limit, symptom, &|entry| {
             self.clients
                 .kind(&entry.operation)
                 .is_some_and(|kind| stalled.contains(&&*kind))
         });
-        if !only_warns {
+        if self.kind_check == KindCheck::Require {
             return Err(failure);
         }
-        self.warning.set(Some(failure));
+        report.warning = Some(failure);
         Ok(())
     }
 
@@ -168,6 +179,17 @@ impl<C: Client> Workload<'_, C> {
             }
         });
         progress
+    }
+
+    /// Returns the longest duration of the operations from the index `first` on that have returned.
+    fn slowest_since(&self, first: usize) -> Duration {
+        let times = self.times.borrow();
+        self.recorder.with_history(|history| {
+            let durations = history.entries()[first..].iter().filter_map(|entry| {
+                Some(times[entry.returned.as_ref()?.at as usize] - times[entry.invoked as usize])
+            });
+            durations.max().unwrap_or_default()
+        })
     }
 
     async fn recover(&self, session: &mut Session<C>) -> Result<(), Failure> {
@@ -195,6 +217,8 @@ impl<C: Client> Workload<'_, C> {
     }
 
     /// Performs random operations until each kind has returned at some client.
+    ///
+    /// An operation that cannot show progress is cancelled after `patience`, so that it does not block its client.
     async fn try_all_kinds(
         &self,
         session: &mut Session<C>,
@@ -212,9 +236,14 @@ impl<C: Client> Workload<'_, C> {
                 .borrow_mut()
                 .invoke(session.number, kind, self.elapsed());
             let performing = self.perform(session, &operation);
-            let has_returned = match matters {
-                true => performing.await?,
-                false => timeout(patience, performing).await.unwrap_or(Ok(false))?,
+            let has_returned = if matters {
+                performing.await?
+            } else if let Ok(result) = timeout(patience, performing).await {
+                result?
+            } else {
+                let host = Host::Client(session.number);
+                self.trace.detail(|| Event::Cancel { host });
+                false
             };
             progress
                 .borrow_mut()

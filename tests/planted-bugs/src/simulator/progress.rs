@@ -146,31 +146,58 @@ fn blocking_operations_do_not_hide_a_stalled_kind() {
     }
 }
 
-#[test]
-#[should_panic(expected = "a client panicked: last check")]
-fn a_panic_in_the_destructor_of_a_client_is_not_a_warning() {
-    struct Checking(User);
-    impl Client for Checking {
-        type Operation = Operation<(), u64>;
-        type Outcome = Outcome<u64>;
+/// A client with a check in its destructor. The flag is set while its latest operations are its last ones.
+struct Checking(User, bool, fn(bool) -> bool);
 
-        fn next(&mut self, number: u64, rng: &mut Rng) -> Self::Operation {
-            self.0.next(number, rng)
-        }
+impl Client for Checking {
+    type Operation = Operation<(), u64>;
+    type Outcome = Outcome<u64>;
 
-        async fn perform(&mut self, operation: &Self::Operation) -> Option<Self::Outcome> {
-            self.0.perform(operation).await
-        }
+    fn next(&mut self, number: u64, rng: &mut Rng) -> Self::Operation {
+        self.1 = false;
+        self.0.next(number, rng)
     }
-    impl Drop for Checking {
-        fn drop(&mut self) {
-            panic!("last check");
-        }
+
+    async fn perform(&mut self, operation: &Self::Operation) -> Option<Self::Outcome> {
+        self.0.perform(operation).await
     }
+
+    fn last(&mut self) -> Vec<Self::Operation> {
+        self.1 = true;
+        vec![Operation::Read(())]
+    }
+}
+
+impl Drop for Checking {
+    fn drop(&mut self) {
+        assert!((self.2)(self.1), "final check");
+    }
+}
+
+/// Runs a client whose destructor asserts `check`, given whether it has ended with its last operations.
+fn run_checking(check: fn(bool) -> bool) {
     Simulation::seeds(0..1, |_| {
-        let clients = Clients::new(1, |manager| Checking(User::new(&manager, None)));
+        let clients = Clients::new(1, move |manager| {
+            Checking(User::new(&manager, None), false, check)
+        });
         Simulation::new(1, |_, disk| Replica::start(disk, None), clients)
     });
+}
+
+#[test]
+#[should_panic(expected = "a client panicked: final check")]
+fn a_panic_in_the_destructor_of_a_client_is_not_a_warning() {
+    run_checking(|_| false);
+}
+
+#[test]
+fn a_client_need_not_expect_operations_after_its_last_ones() {
+    let output = output_of(&[], || run_checking(|has_ended| has_ended));
+    assert!(output.passed, "{}", output.text);
+    assert_contains(
+        &output.text,
+        &["failed in further operations", "final check"],
+    );
 }
 
 #[test]
