@@ -129,7 +129,7 @@ impl Runbook<'_> {
         let mut stray = site.member("old", 3);
         stray.start()?;
         for member in restored {
-            contains(&member.failure()?, "stop member 3")?;
+            contains(&member.failure()?, "and member 3 use their restored files")?;
         }
         stray.kill()?;
         let _members = site.start_all("new")?;

@@ -172,7 +172,7 @@ impl Display for Summary {
             let unproven = shorten(&unproven.join(", "), MAX_KINDS_CHARS);
             write!(
                 f,
-                "\nkinds that never returned after the faults: {unproven}"
+                "\nkinds whose progress after the faults no seed has shown: {unproven}"
             )?;
         }
         if let Some(reason) = self.without_outage {

@@ -5,6 +5,7 @@ mod recovery;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::convert::Infallible;
+use std::panic::{self, AssertUnwindSafe};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -56,6 +57,23 @@ struct Session<C> {
     has_recovered: bool,
 }
 
+/// The clients of a run.
+struct Sessions<C> {
+    all: Vec<Session<C>>,
+    is_simulated: bool,
+}
+
+impl<C> Drop for Sessions<C> {
+    fn drop(&mut self) {
+        if self.is_simulated {
+            // A second panic during the unwinding of the first would abort the process. The simulator's hook still sees it.
+            for session in self.all.drain(..) {
+                let _ = panic::catch_unwind(AssertUnwindSafe(|| drop(session)));
+            }
+        }
+    }
+}
+
 pub(crate) struct Workload<'a, C: Client> {
     clients: &'a Clients<C>,
     trace: &'a Trace,
@@ -100,7 +118,11 @@ impl<'a, C: Client> Workload<'a, C> {
                 rng: rng.fork(),
                 has_recovered: false,
             });
-        let mut sessions: Vec<_> = sessions.collect();
+        let mut sessions = Sessions {
+            all: sessions.collect(),
+            is_simulated: environment.pacer.is_some(),
+        };
+        let sessions = &mut sessions.all;
         sessions.retain(|session| !environment.idle_clients.contains(&session.number));
 
         let operations = sessions
@@ -114,7 +136,7 @@ impl<'a, C: Client> Workload<'a, C> {
         if !self.clients.checks_recovery {
             return Ok(());
         }
-        self.check_recovery(&mut sessions, recovery).await
+        self.check_recovery(sessions, recovery).await
     }
 
     /// Returns whether the run has passed, and has continued only for [`KindCheck::Warn`].

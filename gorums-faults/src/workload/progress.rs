@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Write};
+use std::panic::{self, AssertUnwindSafe};
 use std::time::Duration;
 
 /// How many operations the clients draw in search of a kind.
@@ -16,8 +17,12 @@ const MAX_DEBUG_BYTES: usize = 2048;
 /// Derives an operation's kind from the names of the types and variants in its `Debug` output.
 pub(crate) fn kind_of(operation: &impl Debug) -> String {
     let mut prefix = Prefix(String::new());
-    // The words before an error in the `Debug` impl still name the kind.
-    let _ = write!(prefix, "{operation:?}");
+    let formatted = panic::catch_unwind(AssertUnwindSafe(|| write!(prefix, "{operation:?}")));
+    if let Err(payload) = formatted
+        && !payload.is::<Full>()
+    {
+        panic::resume_unwind(payload);
+    }
     let text = prefix.0.replace(r"\\", "").replace("\\\"", "");
     let unquoted = text.split('"').step_by(2);
     let words = unquoted.flat_map(|text| text.split(|c: char| !c.is_alphanumeric() && c != '\''));
@@ -34,15 +39,19 @@ pub(crate) fn kind_of(operation: &impl Debug) -> String {
     kind.join(" ")
 }
 
-/// A text that omits the parts that would make it too long.
+/// The start of a text that may be long.
 struct Prefix(String);
+
+/// The payload with which a [`Prefix`] ends the formatting.
+struct Full;
 
 impl Write for Prefix {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        if self.0.len() + text.len() <= MAX_DEBUG_BYTES {
-            self.0.push_str(text);
+        if self.0.len() + text.len() > MAX_DEBUG_BYTES {
+            // After an error, a derived `Debug` impl would still visit every element. This skips the panic hook.
+            panic::resume_unwind(Box::new(Full));
         }
-        Ok(())
+        self.0.write_str(text)
     }
 }
 
@@ -148,6 +157,8 @@ impl Progress {
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+
     use super::*;
     use crate::models::registers::Operation;
 
@@ -162,6 +173,23 @@ mod tests {
         let header = (Some(false), None::<()>, Ok::<_, ()>(true));
         assert!(kind_of(&(header, &write)).ends_with("Write"));
         assert_eq!(kind_of(&7), kind_of(&"Text"));
+    }
+
+    #[test]
+    fn long_debug_output_is_cut_off() {
+        struct Long(Cell<usize>);
+        impl Debug for Long {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                while self.0.replace(self.0.get() + 1) < 10 * MAX_DEBUG_BYTES {
+                    // Like `DebugList`, this goes on after an error.
+                    let _ = f.write_str("Put ");
+                }
+                Ok(())
+            }
+        }
+        let long = Long(Cell::new(0));
+        assert_eq!(kind_of(&long), "Put");
+        assert!(long.0.get() < MAX_DEBUG_BYTES);
     }
 
     #[test]

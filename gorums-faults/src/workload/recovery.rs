@@ -40,7 +40,7 @@ pub(crate) struct Outage {
 /// The outcome of the check of the kinds, in a run that it has not failed.
 #[derive(Default)]
 pub(crate) struct KindReport {
-    /// The kinds that returned after the faults, or `None` if the check did not run.
+    /// The kinds that returned in each check after the faults, or `None` if the check did not run.
     pub(crate) returned: Option<Vec<String>>,
     /// Whether a kind was lost, and then too rare to tell if it makes progress.
     pub(crate) is_inconclusive: bool,
@@ -146,7 +146,8 @@ impl<C: Client> Workload<'_, C> {
             .map(|it| self.try_all_kinds(it, &progress, patience));
         let result = timeout(limit, try_join_all(trying)).await;
         let (progress, mut report) = (progress.into_inner(), self.report.borrow_mut());
-        report.returned = Some(progress.returned());
+        let returned = report.returned.get_or_insert_with(|| progress.returned());
+        returned.retain(|kind| progress.has_returned(kind));
         if let Ok(result) = result {
             return result.map(drop);
         }

@@ -60,7 +60,7 @@ pub enum StoreError {
     /// The file is empty or outdated: another member has recorded a run that it lacks.
     #[error(
         "{} is not the latest state of member {}: {witness}. Restore the latest file if you have it. Otherwise {}\n\
-         If you have just restored all members from a backup, instead stop member {} and check that it uses its restored file.",
+         If you have just restored all members from a backup, instead check that both this member and member {} use their restored files.",
         path.display(), owner.member, owner.replacement, witness.0
     )]
     Lost {

@@ -177,7 +177,7 @@ impl Drop for Checking {
 /// Runs a client whose destructor asserts `check`, given whether it has ended with its last operations.
 fn run_checking(check: fn(bool) -> bool) {
     Simulation::seeds(0..1, |_| {
-        let clients = Clients::new(1, move |manager| {
+        let clients = Clients::new(3, move |manager| {
             Checking(User::new(&manager, None), false, check)
         });
         Simulation::new(1, |_, disk| Replica::start(disk, None), clients)

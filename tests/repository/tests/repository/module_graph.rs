@@ -15,7 +15,7 @@ use cycles::cycles;
 pub(crate) const LAYERS: [(&str, &[&str]); 10] = [
     ("util", &[]),
     ("rpc", &[]),
-    ("observe", &["metrics", "telemetry"]),
+    ("observe", &["facts", "metrics", "telemetry"]),
     ("net", &["io", "flow", "tls", "dial", "channel"]),
     ("wire", &[]),
     (
