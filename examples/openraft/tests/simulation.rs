@@ -72,7 +72,8 @@ async fn start(system: System, groups: Groups<Member>, (log, machine): (Log, Sta
             .await
             .expect("start"),
     );
-    if system.id().get() == 1 && !member.raft.is_initialized().await.expect("running") {
+    // Every member initializes the group with the same list, so that the start does not depend on one of them.
+    if !member.raft.is_initialized().await.expect("running") {
         let configuration = system.configuration();
         let nodes = configuration
             .nodes()
