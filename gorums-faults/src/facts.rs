@@ -135,7 +135,7 @@ impl Display for Disagreement {
     }
 }
 
-/// The same as `Display`, so that `unwrap` prints a readable report.
+/// Uses the `Display` output, so that `unwrap` prints a readable report.
 impl Debug for Disagreement {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         Display::fmt(self, f)

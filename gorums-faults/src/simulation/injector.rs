@@ -19,7 +19,7 @@ use crate::trace::Event;
 /// How long a fault waits for its trigger before it is injected anyway, in time scales.
 const MAX_TRIGGER_WAIT: f64 = 0.6;
 
-/// The same for a chained fault. It covers an election.
+/// The max wait of a chained fault for its trigger, in time scales. It covers an election.
 const MAX_CHAINED_WAIT: f64 = 3.0;
 
 /// A time and the index of an episode.

@@ -14,7 +14,7 @@ use crate::pacer::Pace;
 /// The default length of the fault phase, in time scales.
 const UNREST_SCALES: f64 = 10.0;
 
-/// The same for a chain of faults, which mostly waits for timeouts.
+/// The default length of the fault phase for a chain, in time scales. A chain mostly waits for timeouts.
 const CHAIN_UNREST_SCALES: f64 = 25.0;
 
 /// The bounds of a time scale that follows the clients' timeouts.

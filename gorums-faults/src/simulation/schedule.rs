@@ -55,7 +55,7 @@ pub(super) enum Aim {
     Chained,
 }
 
-/// What a fault hits.
+/// The target of a fault.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Target {
     Replica(u32),

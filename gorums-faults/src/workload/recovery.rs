@@ -48,7 +48,7 @@ pub(crate) struct KindReport {
     pub(crate) warning: Option<Failure>,
 }
 
-/// What to do about the progress of each kind of operation, unless the clients [name their kinds](crate::Clients::kinds).
+/// The mode of the progress check for each kind of operation, unless the clients [name their kinds](crate::Clients::kinds).
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum KindCheck {
     Skip,
