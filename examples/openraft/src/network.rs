@@ -2,7 +2,10 @@
 //!
 //! The runtime shares connections among all groups, and rejects a peer that answers with an unexpected id.
 
+use std::collections::VecDeque;
 use std::error::Error;
+use std::future::ready;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use std::{iter, mem};
 
@@ -268,11 +271,17 @@ impl network::NetStreamAppend<Types> for Peer {
             // Entries have their own lane, so that heartbeats, which openraft sends by separate calls of this
             // function, do not wait behind them. Whatever follows entries must stay in order with them.
             let mut lane = "default";
+            let unanswered = Unanswered::default();
+            let sent = unanswered.clone();
             let messages = requests.map(move |request| {
-                if !request.entries.is_empty() {
+                let has_entries = !request.entries.is_empty();
+                if has_entries {
                     lane = "entries";
                 }
-                split(request).map(|bodies| stream::iter(bodies).map(move |body| Ok((body, lane))))
+                split(request).map(|bodies| {
+                    sent.add(bodies.len(), has_entries);
+                    stream::iter(bodies).map(move |body| Ok((body, lane)))
+                })
             });
             // `send` starts each call immediately, which keeps them in order.
             let send = move |(body, lane)| {
@@ -283,9 +292,31 @@ impl network::NetStreamAppend<Types> for Peer {
             };
             let replies = messages.try_flatten().map_ok(send).try_buffered(IN_FLIGHT);
             let results = replies.map(|reply| decode(&reply?)).map_err(failed);
+            let results = results.try_filter(move |it| ready(unanswered.may_report(it)));
             Ok(results.boxed())
         };
         appended.boxed()
+    }
+}
+
+/// For each unanswered message of an append stream, whether it has entries.
+///
+/// openraft matches replies to requests by log id. A request without entries has the log id of its predecessor, so the
+/// predecessor's reply would count for both, and could confirm a read that began after the member sent that reply.
+#[derive(Clone, Default)]
+struct Unanswered(Arc<Mutex<VecDeque<bool>>>);
+
+impl Unanswered {
+    fn add(&self, messages: usize, has_entries: bool) {
+        let mut queue = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        queue.extend(iter::repeat_n(has_entries, messages));
+    }
+
+    /// Removes the oldest message. Returns false if its result must be left to the next reply, which implies it.
+    fn may_report(&self, result: &raft::StreamAppendResult<Types>) -> bool {
+        let mut queue = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        queue.pop_front();
+        result.is_err() || queue.front() != Some(&false)
     }
 }
 

@@ -347,3 +347,43 @@ async fn leader_stays_while_a_follower_catches_up_over_a_saturated_link() {
     cluster.put(leader, GROUP, "k", "caught up").await;
     assert_eq!(*cluster.leader(slow, GROUP).await.raft.node_id(), leader);
 }
+
+#[tokio::test(start_paused = true)]
+async fn replies_to_earlier_appends_do_not_confirm_a_read() {
+    let cluster = Cluster::start(3).await;
+    cluster.found(GROUP, &[1, 2, 3]).await;
+    let old = *cluster.leader(1, GROUP).await.raft.node_id();
+    let other = old % 3 + 1;
+    let [deposed, majority @ ..] = [old, other, other % 3 + 1].map(|id| NodeId::new(id as u32));
+    tokio::time::sleep(SECOND).await;
+
+    // The reply to A makes the leader announce the commit while the reply to B is still on its way.
+    let replies_arrive = Instant::now() + 3 * SECOND;
+    for follower in majority {
+        cluster.systems.slow(follower, deposed, 3 * SECOND);
+    }
+    let mut writes = Vec::new();
+    for value in ["A", "B"] {
+        let (key, value) = ("key".to_owned(), value.to_owned());
+        writes.push(cluster.client(old, GROUP).put(Pair { key, value }).send());
+        tokio::time::sleep(SECOND / 50).await;
+    }
+    for follower in majority {
+        cluster.systems.cut(deposed, follower);
+    }
+    tokio::time::sleep(2 * SECOND).await;
+    cluster.put(other, GROUP, "key", "C").await;
+
+    tokio::time::sleep_until(replies_arrive - SECOND / 50).await;
+    let heal = async {
+        tokio::time::sleep(SECOND / 5).await;
+        cluster.systems.heal();
+    };
+    let key = "key".to_owned();
+    let (read, ()) = tokio::join!(cluster.client(old, GROUP).get(Key { key }).send(), heal);
+    // The read may fail with the change of leader.
+    if let Ok(read) = read {
+        assert_eq!(read.value.as_deref(), Some("C"));
+    }
+    assert_eq!(cluster.get(old, GROUP, "key").await.as_deref(), Some("C"));
+}
