@@ -5,9 +5,9 @@
 use std::collections::VecDeque;
 use std::error::Error;
 use std::future::ready;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use std::{iter, mem};
+use std::{fmt, iter, mem};
 
 use futures::{FutureExt, Stream, StreamExt, TryFutureExt, TryStreamExt, stream};
 use gorums_runtime::tonic::{Code, Status, Streaming};
@@ -19,10 +19,11 @@ use openraft::errors::{self, ForwardToLeader, NetworkError, RaftError, Unreachab
 use openraft::metrics::WaitError;
 use openraft::network::{self, RPCOption};
 use openraft::storage::{RaftLogStorage, Snapshot};
-use openraft::type_config::alias::{DOf, LogIdOf, ROf, SnapshotOf, VoteOf};
+use openraft::type_config::alias::{DOf, LogIdOf, ROf, SnapshotOf, VoteOf, WatchReceiverOf};
 use openraft::{BasicNode, Config, OptionalSend, RaftNetworkFactory, ReadPolicy, raft};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
 
 use crate::proto::raft::Body;
@@ -32,6 +33,7 @@ use crate::store::{StateMachine, Types};
 type Raft = openraft::Raft<Types, StateMachine>;
 type Reply<T> = Result<T, errors::RPCError<Types>>;
 type Metrics = openraft::RaftMetrics<Types>;
+type MetricsReceiver = WatchReceiverOf<Types, Metrics>;
 type Append = raft::AppendEntriesRequest<Types>;
 type VoteRequest = raft::VoteRequest<Types>;
 type VoteResponse = raft::VoteResponse<Types>;
@@ -61,11 +63,16 @@ enum Question {
 }
 
 /// One process's member of a group.
-#[derive(Debug)]
 pub struct Member {
     /// openraft's handle.
     pub raft: Raft,
     network: Network,
+}
+
+impl fmt::Debug for Member {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Member").field(&self.raft).finish()
+    }
 }
 
 impl Member {
@@ -78,9 +85,14 @@ impl Member {
         log: impl RaftLogStorage<Types>,
         machine: StateMachine,
     ) -> Result<Self, RaftError<Types, openraft::ConfigError>> {
-        let network = Network(system.clone(), CallOptions::new().group(group));
+        let network = Network {
+            system: system.clone(),
+            options: CallOptions::new().group(group),
+            metrics: Arc::default(),
+        };
         let id = system.id().get().into();
         let raft = Raft::new(id, config.into(), network.clone(), log, machine).await?;
+        network.metrics.get_or_init(|| raft.metrics());
         Ok(Self { raft, network })
     }
 
@@ -189,16 +201,20 @@ impl RaftReplica for Member {
 }
 
 /// Resolves the members listed in the log to nodes.
-#[derive(Clone, Debug)]
-struct Network(System, CallOptions);
+#[derive(Clone)]
+struct Network {
+    system: System,
+    options: CallOptions,
+    /// Set once openraft has started.
+    metrics: Arc<OnceLock<MetricsReceiver>>,
+}
 
 impl Network {
     fn node(&self, id: u64, node: &BasicNode) -> Result<RaftNode, Status> {
-        let Self(system, options) = self;
         // The runtime's ids have 32 bits.
         let id = u32::try_from(id).map_err(stopped)?;
-        let node = system.ensure_member(id, &node.addr).map_err(stopped)?;
-        Ok(RaftNode::new(node).with_options(options.clone()))
+        let node = self.system.ensure_member(id, &node.addr).map_err(stopped)?;
+        Ok(RaftNode::new(node).with_options(self.options.clone()))
     }
 }
 
@@ -206,8 +222,11 @@ impl RaftNetworkFactory<Types> for Network {
     type Network = Peer;
 
     async fn new_client(&mut self, id: u64, node: &BasicNode) -> Peer {
-        let (node, connectivity) = (self.node(id, node), self.0.connectivity());
-        Peer { node, connectivity }
+        Peer {
+            node: self.node(id, node),
+            connectivity: self.system.connectivity(),
+            metrics: Arc::clone(&self.metrics),
+        }
     }
 }
 
@@ -216,6 +235,7 @@ struct Peer {
     /// The node, or an error if its id or address is invalid.
     node: Result<RaftNode, Status>,
     connectivity: Connectivity,
+    metrics: Arc<OnceLock<MetricsReceiver>>,
 }
 
 impl Peer {
@@ -271,8 +291,9 @@ impl network::NetStreamAppend<Types> for Peer {
             // Entries have their own lane, so that heartbeats, which openraft sends by separate calls of this
             // function, do not wait behind them. Whatever follows entries must stay in order with them.
             let mut lane = "default";
-            let unanswered = Unanswered::default();
+            let unanswered = Unanswered::new();
             let sent = unanswered.clone();
+            let requests = unanswered.pace(requests, self.metrics.get().cloned());
             let messages = requests.map(move |request| {
                 let has_entries = !request.entries.is_empty();
                 if has_entries {
@@ -303,20 +324,49 @@ impl network::NetStreamAppend<Types> for Peer {
 ///
 /// openraft matches replies to requests by log id. A request without entries has the log id of its predecessor, so the
 /// predecessor's reply would count for both, and could confirm a read that began after the member sent that reply.
-#[derive(Clone, Default)]
-struct Unanswered(Arc<Mutex<VecDeque<bool>>>);
+#[derive(Clone)]
+struct Unanswered(watch::Sender<VecDeque<bool>>);
 
 impl Unanswered {
+    fn new() -> Self {
+        Self(watch::Sender::default())
+    }
+
     fn add(&self, messages: usize, has_entries: bool) {
-        let mut queue = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        queue.extend(iter::repeat_n(has_entries, messages));
+        let added = iter::repeat_n(has_entries, messages);
+        self.0.send_modify(|queue| queue.extend(added));
     }
 
     /// Removes the oldest message. Returns false if its result must be left to the next reply, which implies it.
     fn may_report(&self, result: &raft::StreamAppendResult<Types>) -> bool {
-        let mut queue = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        queue.pop_front();
-        result.is_err() || queue.front() != Some(&false)
+        self.0.send_modify(|queue| _ = queue.pop_front());
+        result.is_err() || self.0.borrow().front() != Some(&false)
+    }
+
+    /// Takes a request behind unanswered ones only if the log has new entries, so that few results have to wait.
+    fn pace<S: Stream<Item = Append> + Unpin>(
+        &self,
+        requests: S,
+        metrics: Option<MetricsReceiver>,
+    ) -> impl Stream<Item = Append> + use<S> {
+        let state = (requests, self.0.subscribe(), metrics, None);
+        stream::unfold(
+            state,
+            async |(mut requests, mut queue, mut metrics, sent)| {
+                while let Some(log) = &mut metrics
+                    && log.borrow_watched().last_log_index <= sent
+                    && !queue.borrow_and_update().is_empty()
+                {
+                    tokio::select! {
+                        changed = log.changed() => changed.ok()?,
+                        changed = queue.changed() => changed.ok()?,
+                    }
+                }
+                let request = requests.next().await?;
+                let sent = last(&request).map(|it| it.index());
+                Some((request, (requests, queue, metrics, sent)))
+            },
+        )
     }
 }
 

@@ -387,3 +387,28 @@ async fn replies_to_earlier_appends_do_not_confirm_a_read() {
     }
     assert_eq!(cluster.get(old, GROUP, "key").await.as_deref(), Some("C"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn overlapping_writes_take_one_round_trip() {
+    const ROUND_TRIP: Duration = Duration::from_millis(20);
+    let cluster = Cluster::start(3).await;
+    cluster.found(GROUP, &[1, 2, 3]).await;
+    let leader = *cluster.leader(1, GROUP).await.raft.node_id();
+    let from = NodeId::new(leader as u32);
+    for follower in cluster.systems.ids().filter(|id| *id != from) {
+        cluster.systems.slow(from, follower, ROUND_TRIP);
+    }
+    tokio::time::sleep(SECOND).await;
+    let write = async |offset| {
+        tokio::time::sleep(offset).await;
+        let mut total = Duration::ZERO;
+        for _ in 0..20 {
+            let start = Instant::now();
+            cluster.put(leader, GROUP, "key", "value").await;
+            total += start.elapsed();
+            tokio::time::sleep(ROUND_TRIP / 20).await;
+        }
+        assert!(total / 20 < ROUND_TRIP * 5 / 4, "{:?}", total / 20);
+    };
+    tokio::join!(write(Duration::ZERO), write(ROUND_TRIP / 6));
+}
