@@ -235,7 +235,10 @@ impl MainLoop<'_> {
             };
             let (result, statements) = facts::collect(|| capture(Host::Clients, step));
             world.check(Host::Clients, statements)?;
-            result?;
+            // The clients' own failure comes before any panic of their destructors.
+            if !matches!(self.clients.output, Some(Err(_))) {
+                result?;
+            }
             lock(&world.network).flush(world.trace);
         }
         Ok(())

@@ -52,24 +52,36 @@ pub(crate) struct InvariantFailed {
 
 struct Session<C> {
     number: u32,
-    client: C,
+    client: Contained<C>,
     rng: Rng,
     has_recovered: bool,
 }
 
-/// The clients of a run.
-struct Sessions<C> {
-    all: Vec<Session<C>>,
+/// A value of the user's whose destructor does not unwind in a simulation. A second panic during the unwinding of the
+/// first would abort the process. The simulator's hook still sees each panic.
+struct Contained<T> {
+    value: Option<T>,
     is_simulated: bool,
 }
 
-impl<C> Drop for Sessions<C> {
+impl<T> Contained<T> {
+    fn new(value: T, is_simulated: bool) -> Self {
+        let value = Some(value);
+        Self {
+            value,
+            is_simulated,
+        }
+    }
+
+    fn get(&mut self) -> &mut T {
+        self.value.as_mut().expect("only the destructor takes it")
+    }
+}
+
+impl<T> Drop for Contained<T> {
     fn drop(&mut self) {
         if self.is_simulated {
-            // A second panic during the unwinding of the first would abort the process. The simulator's hook still sees it.
-            for session in self.all.drain(..) {
-                let _ = panic::catch_unwind(AssertUnwindSafe(|| drop(session)));
-            }
+            let _ = panic::catch_unwind(AssertUnwindSafe(|| drop(self.value.take())));
         }
     }
 }
@@ -114,16 +126,16 @@ impl<'a, C: Client> Workload<'a, C> {
             .zip(environment.managers)
             .map(|(number, manager)| Session {
                 number,
-                client: (self.clients.make_client)(manager),
+                client: Contained::new(
+                    (self.clients.make_client)(manager),
+                    environment.pacer.is_some(),
+                ),
                 rng: rng.fork(),
                 has_recovered: false,
             });
-        let mut sessions = Sessions {
-            all: sessions.collect(),
-            is_simulated: environment.pacer.is_some(),
-        };
-        let sessions = &mut sessions.all;
-        sessions.retain(|session| !environment.idle_clients.contains(&session.number));
+        // Idle clients last as long as the others, so that their destructors cannot fail the run first.
+        let (_idle, mut sessions): (Vec<_>, Vec<_>) =
+            sessions.partition(|session| environment.idle_clients.contains(&session.number));
 
         let operations = sessions
             .iter_mut()
@@ -136,7 +148,7 @@ impl<'a, C: Client> Workload<'a, C> {
         if !self.clients.checks_recovery {
             return Ok(());
         }
-        self.check_recovery(sessions, recovery).await
+        self.check_recovery(&mut sessions, recovery).await
     }
 
     /// Returns whether the run has passed, and has continued only for [`KindCheck::Warn`].
@@ -223,6 +235,7 @@ impl<'a, C: Client> Workload<'a, C> {
         self.last_number.set(self.last_number.get() + 1);
         session
             .client
+            .get()
             .next(self.last_number.get(), &mut session.rng)
     }
 
@@ -242,7 +255,9 @@ impl<'a, C: Client> Workload<'a, C> {
             invoked,
             text: self.clients.describe(operation, None),
         });
-        let outcome = session.client.perform(operation).await;
+        let is_simulated = session.client.is_simulated;
+        let performing = Box::pin(session.client.get().perform(operation));
+        let outcome = Contained::new(performing, is_simulated).get().await;
         self.trace.detail(|| Event::Return {
             host,
             invoked,

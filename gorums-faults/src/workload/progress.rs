@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Write};
-use std::panic::{self, AssertUnwindSafe};
 use std::time::Duration;
 
 /// How many operations the clients draw in search of a kind.
@@ -12,18 +11,15 @@ const MAX_SEARCH_OPERATIONS: usize = 40;
 pub(crate) const MIN_LOSSES: usize = 10;
 
 const MAX_KIND_WORDS: usize = 12;
-const MAX_DEBUG_BYTES: usize = 2048;
+const MAX_DEBUG_PIECES: usize = 8192;
+const MAX_PIECE_BYTES: usize = 256;
 
 /// Derives an operation's kind from the names of the types and variants in its `Debug` output.
 pub(crate) fn kind_of(operation: &impl Debug) -> String {
-    let mut prefix = Prefix(String::new());
-    let formatted = panic::catch_unwind(AssertUnwindSafe(|| write!(prefix, "{operation:?}")));
-    if let Err(payload) = formatted
-        && !payload.is::<Full>()
-    {
-        panic::resume_unwind(payload);
-    }
-    let text = prefix.0.replace(r"\\", "").replace("\\\"", "");
+    let mut prefix = Prefix::default();
+    // The words before an error still name the kind.
+    let _ = write!(prefix, "{operation:?}");
+    let text = prefix.text.replace(r"\\", "").replace("\\\"", "");
     let unquoted = text.split('"').step_by(2);
     let words = unquoted.flat_map(|text| text.split(|c: char| !c.is_alphanumeric() && c != '\''));
     let mut kind = Vec::new();
@@ -39,19 +35,23 @@ pub(crate) fn kind_of(operation: &impl Debug) -> String {
     kind.join(" ")
 }
 
-/// The start of a text that may be long.
-struct Prefix(String);
-
-/// The payload with which a [`Prefix`] ends the formatting.
-struct Full;
+/// The start of a text that may be long, without its long pieces.
+#[derive(Default)]
+struct Prefix {
+    text: String,
+    pieces: usize,
+}
 
 impl Write for Prefix {
-    fn write_str(&mut self, text: &str) -> fmt::Result {
-        if self.0.len() + text.len() > MAX_DEBUG_BYTES {
-            // After an error, a derived `Debug` impl would still visit every element. This skips the panic hook.
-            panic::resume_unwind(Box::new(Full));
+    fn write_str(&mut self, piece: &str) -> fmt::Result {
+        self.pieces += 1;
+        if self.pieces > MAX_DEBUG_PIECES {
+            return Err(fmt::Error);
         }
-        self.0.write_str(text)
+        if piece.len() <= MAX_PIECE_BYTES {
+            self.text.push_str(piece);
+        }
+        Ok(())
     }
 }
 
@@ -158,6 +158,7 @@ impl Progress {
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
+    use std::sync::Mutex;
 
     use super::*;
     use crate::models::registers::Operation;
@@ -177,19 +178,25 @@ mod tests {
 
     #[test]
     fn long_debug_output_is_cut_off() {
-        struct Long(Cell<usize>);
-        impl Debug for Long {
+        struct Counted<'a>(&'a Cell<usize>);
+        impl Debug for Counted<'_> {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                while self.0.replace(self.0.get() + 1) < 10 * MAX_DEBUG_BYTES {
-                    // Like `DebugList`, this goes on after an error.
-                    let _ = f.write_str("Put ");
-                }
-                Ok(())
+                self.0.set(self.0.get() + 1);
+                f.write_str("Put")
             }
         }
-        let long = Long(Cell::new(0));
-        assert_eq!(kind_of(&long), "Put");
-        assert!(long.0.get() < MAX_DEBUG_BYTES);
+        let formatted = Cell::new(0);
+        let long = (0..10 * MAX_DEBUG_PIECES).map(|_| Counted(&formatted));
+        let long = Mutex::new(Vec::from_iter(long));
+        assert_eq!(kind_of(&long), "Mutex Put");
+        assert!(formatted.get() < MAX_DEBUG_PIECES);
+        assert!(!long.is_poisoned());
+    }
+
+    #[test]
+    fn payload_does_not_hide_a_later_variant() {
+        assert_eq!(kind_of(&("X".repeat(1 << 20), Some(1))), "Some");
+        assert_eq!(kind_of(&(vec![200_u8; 3000], Some(1))), "Some");
     }
 
     #[test]

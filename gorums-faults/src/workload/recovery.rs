@@ -195,7 +195,7 @@ impl<C: Client> Workload<'_, C> {
 
     async fn recover(&self, session: &mut Session<C>) -> Result<(), Failure> {
         session.has_recovered = false;
-        let last = session.client.last();
+        let last = session.client.get().last();
         let required = if last.is_empty() {
             RECOVERY_OPERATIONS
         } else {

@@ -190,6 +190,45 @@ fn a_panic_in_the_destructor_of_a_client_is_not_a_warning() {
     run_checking(|_| false);
 }
 
+/// A client whose operations never end, and panic when they are cancelled.
+struct Uncancellable;
+
+impl Client for Uncancellable {
+    type Operation = ();
+    type Outcome = ();
+
+    fn next(&mut self, _: u64, _: &mut Rng) {}
+
+    async fn perform(&mut self, (): &()) -> Option<()> {
+        struct Guard;
+        impl Drop for Guard {
+            fn drop(&mut self) {
+                panic!("cancelled");
+            }
+        }
+        let _guard = Guard;
+        std::future::pending().await
+    }
+}
+
+#[test]
+fn several_cancelled_operations_may_panic() {
+    let clients = Clients::new(3, |_| Uncancellable);
+    let simulation = Simulation::new(1, |_, disk| Replica::start(disk, None), clients);
+    let failure = simulation.run(0).unwrap_err();
+    assert_contains(&failure.to_string(), &["a client panicked: cancelled"]);
+}
+
+#[test]
+#[should_panic(expected = "the real failure")]
+fn a_destructor_does_not_hide_the_failure_of_an_invariant() {
+    Simulation::seeds(0..1, |_| {
+        let checking = |manager| Checking(User::new(&manager, None), false, |_| false);
+        let clients = Clients::new(3, checking).invariant(|_| Err("the real failure"));
+        Simulation::new(1, |_, disk| Replica::start(disk, None), clients)
+    });
+}
+
 #[test]
 fn a_client_need_not_expect_operations_after_its_last_ones() {
     let output = output_of(&[], || run_checking(|has_ended| has_ended));
