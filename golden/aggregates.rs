@@ -61,6 +61,26 @@ pub mod aggregates_gorums {
             self.0.nodes().map(AggregatesNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(AggregatesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/aggregates.Aggregates/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(AggregatesNode(node)),
+            )
+        }
+
         /// Reads the values of the nodes.
         pub fn read_qc(
             &self,
@@ -141,6 +161,38 @@ pub mod aggregates_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `aggregates.Aggregates/ReadQC` on the node.
+        pub fn read_qc(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::ReadQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `aggregates.Aggregates/WritePerNode` on the node.
+        pub fn write_per_node(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::WritePerNode> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `aggregates.Aggregates/ReadAsync` on the node.
+        pub fn read_async(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::ReadAsync> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `aggregates.Aggregates/ReadQuorumCallAsync` on the node.
+        pub fn read_quorum_call_async(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::ReadQuorumCallAsync> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -546,6 +598,26 @@ pub mod mixed_gorums {
             self.0.nodes().map(MixedNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(MixedNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/aggregates.Mixed/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(MixedNode(node)),
+            )
+        }
+
         /// Calls `aggregates.Mixed/Count` on every node; [`MixedQuorumSpec::count_qf`] computes the result.
         pub fn count(
             &self,
@@ -589,6 +661,22 @@ pub mod mixed_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `aggregates.Mixed/Count` on the node.
+        pub fn count(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::Count> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `aggregates.Mixed/Read` on the node.
+        pub fn read(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::Read> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -831,6 +919,26 @@ pub mod deciding_gorums {
             self.0.nodes().map(DecidingNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(DecidingNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/aggregates.Deciding/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(DecidingNode(node)),
+            )
+        }
+
         /// The quorum function always receives the request.
         ///
         /// `per_node` returns the request for each node, or `None` to skip the node.
@@ -897,6 +1005,22 @@ pub mod deciding_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `aggregates.Deciding/CountOfEach` on the node.
+        pub fn count_of_each(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::CountOfEach> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `aggregates.Deciding/CountAsync` on the node.
+        pub fn count_async(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::CountAsync> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -1156,6 +1280,26 @@ pub mod named_gorums {
             self.0.nodes().map(NamedNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(NamedNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/aggregates.Named/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(NamedNode(node)),
+            )
+        }
+
         /// Calls `aggregates.Named/WithOptions` on every node; the caller chooses how to aggregate the replies.
         ///
         /// The name ends in an underscore because `with_options` is reserved on this type.
@@ -1211,6 +1355,33 @@ pub mod named_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `aggregates.Named/WithOptions` on the node.
+        ///
+        /// The name ends in an underscore because `with_options` is reserved on this type.
+        pub fn with_options_(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::WithOptions> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `aggregates.Named/WithSpec` on the node.
+        pub fn with_spec(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::WithSpec> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `aggregates.Named/Async` on the node.
+        #[deprecated]
+        pub fn r#async(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::Async> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -1443,6 +1614,26 @@ pub mod named_on_node_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = NamedOnNodeNode> + '_ {
             self.0.nodes().map(NamedOnNodeNode)
+        }
+
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(NamedOnNodeNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/aggregates.NamedOnNode/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(NamedOnNodeNode(node)),
+            )
         }
     }
 

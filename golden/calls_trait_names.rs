@@ -86,6 +86,26 @@ pub mod names_gorums {
             self.0.nodes().map(NamesNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(NamesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/calls_trait_names.Names/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(NamesNode(node)),
+            )
+        }
+
         /// Calls `calls_trait_names.Names/type` on every node; [`NamesQuorumSpec::type_qf`] computes the result.
         pub fn r#type(
             &self,
@@ -143,6 +163,22 @@ pub mod names_gorums {
             self.0.as_node().id()
         }
 
+        /// Calls `calls_trait_names.Names/type` on the node.
+        pub fn r#type(
+            &self,
+            request: super::Message,
+        ) -> gorums_runtime::NodeCall<methods::Type> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `calls_trait_names.Names/Self` on the node.
+        pub fn self_(
+            &self,
+            request: super::Message,
+        ) -> gorums_runtime::NodeCall<methods::Self_> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Calls `calls_trait_names.Names/Clone` on the node.
         ///
         /// The name ends in an underscore because `clone` is reserved on this type.
@@ -151,6 +187,11 @@ pub mod names_gorums {
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Clone> {
             gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Sends `calls_trait_names.Names/Node` to the node without waiting for a reply.
+        pub fn node(&self, request: super::Message) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::Node>(&self.0, request)
         }
     }
 

@@ -502,6 +502,26 @@ pub mod comments_gorums {
             self.0.nodes().map(CommentsNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(CommentsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/comments.Comments/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(CommentsNode(node)),
+            )
+        }
+
         /// Gets a\[0\]:
         ///
         /// ```text
@@ -549,6 +569,14 @@ pub mod comments_gorums {
             &self,
         ) -> super::comments_client::CommentsClient<gorums_runtime::NodeChannel> {
             super::comments_client::CommentsClient::new(self.0.as_node().channel())
+        }
+
+        /// Calls `comments.Comments/Get` on the node.
+        pub fn get(
+            &self,
+            request: super::Commented,
+        ) -> gorums_runtime::NodeCall<methods::Get> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

@@ -119,6 +119,26 @@ pub mod correctables_gorums {
             self.0.nodes().map(CorrectablesNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(CorrectablesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/correctables.Correctables/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(CorrectablesNode(node)),
+            )
+        }
+
         /// Reads a value that gets better as replies arrive.
         ///
         /// The call starts immediately, without being awaited.
@@ -217,6 +237,22 @@ pub mod correctables_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `correctables.Correctables/ReadCorrectable` on the node.
+        pub fn read_correctable(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::ReadCorrectable> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `correctables.Correctables/WritePerNode` on the node.
+        pub fn write_per_node(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::WritePerNode> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

@@ -732,6 +732,26 @@ pub mod old_service_gorums {
             self.0.nodes().map(OldServiceNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(OldServiceNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/deprecated.OldService/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(OldServiceNode(node)),
+            )
+        }
+
         /// Calls `deprecated.OldService/Get` on every node; [`OldServiceQuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -774,6 +794,14 @@ pub mod old_service_gorums {
             &self,
         ) -> super::old_service_client::OldServiceClient<gorums_runtime::NodeChannel> {
             super::old_service_client::OldServiceClient::new(self.0.as_node().channel())
+        }
+
+        /// Calls `deprecated.OldService/Get` on the node.
+        pub fn get(
+            &self,
+            request: super::Apart,
+        ) -> gorums_runtime::NodeCall<methods::Get> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -1377,6 +1405,26 @@ pub mod new_service_gorums {
             self.0.nodes().map(NewServiceNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(NewServiceNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/deprecated.NewService/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(NewServiceNode(node)),
+            )
+        }
+
         /// Calls `deprecated.NewService/Get` on every node; [`NewServiceQuorumSpec::get_qf`] computes the result.
         ///
         /// `per_node` returns the request for each node, or `None` to skip the node.
@@ -1425,6 +1473,14 @@ pub mod new_service_gorums {
             &self,
         ) -> super::new_service_client::NewServiceClient<gorums_runtime::NodeChannel> {
             super::new_service_client::NewServiceClient::new(self.0.as_node().channel())
+        }
+
+        /// Calls `deprecated.NewService/Get` on the node.
+        pub fn get(
+            &self,
+            request: super::New,
+        ) -> gorums_runtime::NodeCall<methods::Get> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `deprecated.NewService/Set` on the node.

@@ -104,6 +104,26 @@ pub mod edition2024_gorums {
             self.0.nodes().map(Edition2024Node)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(Edition2024Node) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/edition_2024.Edition2024/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(Edition2024Node(node)),
+            )
+        }
+
         /// Calls `edition_2024.Edition2024/Get` on every node; [`Edition2024QuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -139,6 +159,14 @@ pub mod edition2024_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `edition_2024.Edition2024/Get` on the node.
+        pub fn get(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::Get> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

@@ -64,6 +64,26 @@ pub mod store_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = StoreNode> + '_ {
             self.0.nodes().map(StoreNode)
         }
+
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(StoreNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/extern_types.Store/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(StoreNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `extern_types.Store` service on one node.

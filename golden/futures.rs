@@ -120,6 +120,26 @@ pub mod futures_gorums {
             self.0.nodes().map(FuturesNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(FuturesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/futures.Futures/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(FuturesNode(node)),
+            )
+        }
+
         /// Reads a value; the result can be awaited later.
         ///
         /// The call starts immediately, without being awaited.
@@ -209,6 +229,38 @@ pub mod futures_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `futures.Futures/ReadFuture` on the node.
+        pub fn read_future(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::ReadFuture> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `futures.Futures/CountFuture` on the node.
+        pub fn count_future(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::CountFuture> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `futures.Futures/WritePerNodeFuture` on the node.
+        pub fn write_per_node_future(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::WritePerNodeFuture> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `futures.Futures/CountAsync` on the node.
+        pub fn count_async(
+            &self,
+            request: super::Value,
+        ) -> gorums_runtime::NodeCall<methods::CountAsync> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

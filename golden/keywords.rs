@@ -388,6 +388,26 @@ pub mod type_service_gorums {
             self.0.nodes().map(TypeServiceNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(TypeServiceNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/keywords.type_service/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(TypeServiceNode(node)),
+            )
+        }
+
         /// Calls `keywords.type_service/type` on every node; [`TypeServiceQuorumSpec::type_qf`] computes the result.
         pub fn r#type(
             &self,
@@ -443,6 +463,22 @@ pub mod type_service_gorums {
             super::type_service_client::TypeServiceClient::new(
                 self.0.as_node().channel(),
             )
+        }
+
+        /// Calls `keywords.type_service/type` on the node.
+        pub fn r#type(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Type> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.type_service/Self` on the node.
+        pub fn self_(
+            &self,
+            request: super::Self_,
+        ) -> gorums_runtime::NodeCall<methods::Self_> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `keywords.type_service/async` on the node.
@@ -1025,6 +1061,26 @@ pub mod own_names_gorums {
             self.0.nodes().map(OwnNamesNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(OwnNamesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/keywords.OwnNames/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(OwnNamesNode(node)),
+            )
+        }
+
         /// Calls `keywords.OwnNames/New` on every node; [`OwnNamesQuorumSpec::new_qf`] computes the result.
         ///
         /// The name ends in an underscore because `new` is reserved on this type.
@@ -1127,11 +1183,55 @@ pub mod own_names_gorums {
             super::own_names_client::OwnNamesClient::new(self.0.as_node().channel())
         }
 
+        /// Calls `keywords.OwnNames/New` on the node.
+        ///
+        /// The name ends in an underscore because `new` is reserved on this type.
+        pub fn new_(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::New> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Id` on the node.
+        ///
+        /// The name ends in an underscore because `id` is reserved on this type.
+        pub fn id_(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Id> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Calls `keywords.OwnNames/Node` on the node.
         pub fn node(
             &self,
             request: super::Type,
         ) -> gorums_runtime::NodeCall<methods::Node> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Nodes` on the node.
+        pub fn nodes(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Nodes> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Configuration` on the node.
+        pub fn configuration(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Configuration> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Spec` on the node.
+        pub fn spec(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Spec> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
@@ -1902,6 +2002,26 @@ pub mod http_server2_gorums {
             self.0.nodes().map(HttpServer2Node)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(HttpServer2Node) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/keywords.HTTPServer2/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(HttpServer2Node(node)),
+            )
+        }
+
         /// Calls `keywords.HTTPServer2/into_disk` on every node; [`HttpServer2QuorumSpec::into_disk_qf`] computes the result.
         pub fn into_disk(
             &self,
@@ -2017,6 +2137,14 @@ pub mod http_server2_gorums {
             &self,
             request: super::Type,
         ) -> gorums_runtime::NodeCall<methods::FromDisk> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.HTTPServer2/into_disk` on the node.
+        pub fn into_disk(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::IntoDisk> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
@@ -2543,6 +2671,26 @@ pub mod unknown_gorums {
             self.0.nodes().map(UnknownNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(UnknownNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/keywords.Unknown/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(UnknownNode(node)),
+            )
+        }
+
         /// Calls `keywords.Unknown/Replies` on every node; [`UnknownQuorumSpec::replies_qf`] computes the result.
         pub fn replies(
             &self,
@@ -2592,6 +2740,14 @@ pub mod unknown_gorums {
             &self,
             request: super::Type,
         ) -> gorums_runtime::NodeCall<methods::Method> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.Unknown/Replies` on the node.
+        pub fn replies(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Replies> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
     }

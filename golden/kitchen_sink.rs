@@ -334,6 +334,26 @@ pub mod sink_gorums {
             self.0.nodes().map(SinkNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(SinkNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/kitchen_sink.Sink/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(SinkNode(node)),
+            )
+        }
+
         /// Takes \<anything>.
         pub fn take(
             &self,
@@ -392,6 +412,31 @@ pub mod sink_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `kitchen_sink.Sink/Take` on the node.
+        pub fn take(
+            &self,
+            request: super::Everything,
+        ) -> gorums_runtime::NodeCall<methods::Take> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `kitchen_sink.Sink/TakeInner` on the node.
+        pub fn take_inner(
+            &self,
+            request: super::everything::Inner,
+        ) -> gorums_runtime::NodeCall<methods::TakeInner> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `kitchen_sink.Sink/Old` on the node.
+        #[deprecated]
+        pub fn old(
+            &self,
+            request: super::Commented,
+        ) -> gorums_runtime::NodeCall<methods::Old> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `kitchen_sink.Sink/OldOne` on the node.

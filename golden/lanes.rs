@@ -419,6 +419,26 @@ pub mod blobs_gorums {
             self.0.nodes().map(BlobsNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(BlobsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/lanes.Blobs/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(BlobsNode(node)),
+            )
+        }
+
         /// Calls `lanes.Blobs/Announce` on every node; there are no replies.
         ///
         /// The call starts immediately, without being awaited.
@@ -565,6 +585,43 @@ pub mod blobs_gorums {
         /// The call starts immediately, without being awaited.
         pub fn hint(&self, request: super::Blob) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Hint>(&self.0, request)
+        }
+
+        /// Sends `lanes.Blobs/Announce` to the node without waiting for a reply.
+        pub fn announce(&self, request: super::Blob) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::Announce>(&self.0, request)
+        }
+
+        /// Calls `lanes.Blobs/Put` on the node.
+        pub fn put(
+            &self,
+            request: super::Blob,
+        ) -> gorums_runtime::NodeCall<methods::Put> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `lanes.Blobs/PutAsync` on the node.
+        pub fn put_async(
+            &self,
+            request: super::Blob,
+        ) -> gorums_runtime::NodeCall<methods::PutAsync> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `lanes.Blobs/Read` on the node.
+        pub fn read(
+            &self,
+            request: super::Blob,
+        ) -> gorums_runtime::NodeCall<methods::Read> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `lanes.Blobs/ReadFuture` on the node.
+        pub fn read_future(
+            &self,
+            request: super::Blob,
+        ) -> gorums_runtime::NodeCall<methods::ReadFuture> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

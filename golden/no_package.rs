@@ -104,6 +104,26 @@ pub mod pinger_gorums {
             self.0.nodes().map(PingerNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(PingerNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/Pinger/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(PingerNode(node)),
+            )
+        }
+
         /// Calls `Pinger/Ping` on every node; [`PingerQuorumSpec::ping_qf`] computes the result.
         pub fn ping(
             &self,
@@ -139,6 +159,14 @@ pub mod pinger_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `Pinger/Ping` on the node.
+        pub fn ping(
+            &self,
+            request: super::Ping,
+        ) -> gorums_runtime::NodeCall<methods::Ping> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `Pinger/PingOne` on the node.

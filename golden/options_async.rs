@@ -144,6 +144,26 @@ pub mod asyncs_gorums {
             self.0.nodes().map(AsyncsNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(AsyncsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/options_async.Asyncs/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(AsyncsNode(node)),
+            )
+        }
+
         /// Calls `options_async.Asyncs/Async` on every node; the caller chooses how to aggregate the replies.
         ///
         /// The call starts as soon as you choose an aggregation, without being awaited.
@@ -397,6 +417,118 @@ pub mod asyncs_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `options_async.Asyncs/Async` on the node.
+        pub fn r#async(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::Async> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/AsyncCustom` on the node.
+        pub fn async_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::AsyncCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/AsyncPerNode` on the node.
+        pub fn async_per_node(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::AsyncPerNode> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/AsyncPerNodeCustom` on the node.
+        pub fn async_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::AsyncPerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/AsyncReqCustom` on the node.
+        pub fn async_req_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::AsyncReqCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/AsyncReqPerNodeCustom` on the node.
+        pub fn async_req_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::AsyncReqPerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/AsyncOrdered` on the node.
+        pub fn async_ordered(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::AsyncOrdered> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/QuorumCallAsync` on the node.
+        pub fn quorum_call_async(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallAsync> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/QuorumCallAsyncCustom` on the node.
+        pub fn quorum_call_async_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/QuorumCallAsyncPerNode` on the node.
+        pub fn quorum_call_async_per_node(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncPerNode> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/QuorumCallAsyncPerNodeCustom` on the node.
+        pub fn quorum_call_async_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncPerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/QuorumCallAsyncReqCustom` on the node.
+        pub fn quorum_call_async_req_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncReqCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/QuorumCallAsyncReqPerNodeCustom` on the node.
+        pub fn quorum_call_async_req_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncReqPerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_async.Asyncs/QuorumCallAsyncOrdered` on the node.
+        pub fn quorum_call_async_ordered(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncOrdered> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

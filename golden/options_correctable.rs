@@ -204,6 +204,26 @@ pub mod correctables_gorums {
             self.0.nodes().map(CorrectablesNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(CorrectablesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/options_correctable.Correctables/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(CorrectablesNode(node)),
+            )
+        }
+
         /// Calls `options_correctable.Correctables/Correctable` on every node; [`CorrectablesQuorumSpec::correctable_qf`] computes each result and its level.
         ///
         /// The call starts immediately, without being awaited.
@@ -582,6 +602,78 @@ pub mod correctables_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `options_correctable.Correctables/Correctable` on the node.
+        pub fn correctable(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::Correctable> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_correctable.Correctables/CorrectableCustom` on the node.
+        pub fn correctable_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::CorrectableCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_correctable.Correctables/CorrectablePerNode` on the node.
+        pub fn correctable_per_node(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::CorrectablePerNode> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_correctable.Correctables/CorrectablePerNodeCustom` on the node.
+        pub fn correctable_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::CorrectablePerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_correctable.Correctables/CorrectableReq` on the node.
+        pub fn correctable_req(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::CorrectableReq> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_correctable.Correctables/CorrectableReqCustom` on the node.
+        pub fn correctable_req_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::CorrectableReqCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_correctable.Correctables/CorrectableReqPerNode` on the node.
+        pub fn correctable_req_per_node(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::CorrectableReqPerNode> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_correctable.Correctables/CorrectableReqPerNodeCustom` on the node.
+        pub fn correctable_req_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::CorrectableReqPerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_correctable.Correctables/CorrectableOrdered` on the node.
+        pub fn correctable_ordered(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::CorrectableOrdered> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

@@ -148,6 +148,26 @@ pub mod streamed_correctables_gorums {
             self.0.nodes().map(StreamedCorrectablesNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(StreamedCorrectablesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/options_correctable_pr.StreamedCorrectables/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(StreamedCorrectablesNode(node)),
+            )
+        }
+
         /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePr` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_qf`] computes each result and its level.
         ///
         /// The call starts immediately, without being awaited.

@@ -49,6 +49,26 @@ pub mod multicasts_gorums {
             self.0.nodes().map(MulticastsNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(MulticastsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/options_multicast.Multicasts/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(MulticastsNode(node)),
+            )
+        }
+
         /// Calls `options_multicast.Multicasts/MulticastStream` on every node; there are no replies.
         ///
         /// The call starts immediately, without being awaited.
@@ -166,6 +186,27 @@ pub mod multicasts_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Sends `options_multicast.Multicasts/Multicast` to the node without waiting for a reply.
+        pub fn multicast(&self, request: super::Request) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::Multicast>(&self.0, request)
+        }
+
+        /// Sends `options_multicast.Multicasts/MulticastPerNode` to the node without waiting for a reply.
+        pub fn multicast_per_node(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::MulticastPerNode>(&self.0, request)
+        }
+
+        /// Sends `options_multicast.Multicasts/MulticastOrdered` to the node without waiting for a reply.
+        pub fn multicast_ordered(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::MulticastOrdered>(&self.0, request)
         }
     }
 

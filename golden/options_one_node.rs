@@ -48,6 +48,26 @@ pub mod one_node_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = OneNodeNode> + '_ {
             self.0.nodes().map(OneNodeNode)
         }
+
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(OneNodeNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/options_one_node.OneNode/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(OneNodeNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `options_one_node.OneNode` service on one node.

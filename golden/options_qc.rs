@@ -146,6 +146,26 @@ pub mod quorum_calls_gorums {
             self.0.nodes().map(QuorumCallsNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(QuorumCallsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/options_qc.QuorumCalls/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(QuorumCallsNode(node)),
+            )
+        }
+
         /// Calls `options_qc.QuorumCalls/Qc` on every node; [`QuorumCallsQuorumSpec::qc_qf`] computes the result.
         pub fn qc(
             &self,
@@ -293,6 +313,78 @@ pub mod quorum_calls_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `options_qc.QuorumCalls/Qc` on the node.
+        pub fn qc(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::Qc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc.QuorumCalls/QcCustom` on the node.
+        pub fn qc_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc.QuorumCalls/QcPerNode` on the node.
+        pub fn qc_per_node(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcPerNode> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc.QuorumCalls/QcPerNodeCustom` on the node.
+        pub fn qc_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcPerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc.QuorumCalls/QcReq` on the node.
+        pub fn qc_req(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcReq> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc.QuorumCalls/QcReqCustom` on the node.
+        pub fn qc_req_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcReqCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc.QuorumCalls/QcReqPerNode` on the node.
+        pub fn qc_req_per_node(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcReqPerNode> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc.QuorumCalls/QcReqPerNodeCustom` on the node.
+        pub fn qc_req_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcReqPerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc.QuorumCalls/QcOrdered` on the node.
+        pub fn qc_ordered(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcOrdered> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

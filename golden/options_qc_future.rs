@@ -146,6 +146,26 @@ pub mod futures_gorums {
             self.0.nodes().map(FuturesNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(FuturesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/options_qc_future.Futures/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(FuturesNode(node)),
+            )
+        }
+
         /// Calls `options_qc_future.Futures/QcFuture` on every node; [`FuturesQuorumSpec::qc_future_qf`] computes the result.
         ///
         /// The call starts immediately, without being awaited.
@@ -341,6 +361,78 @@ pub mod futures_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `options_qc_future.Futures/QcFuture` on the node.
+        pub fn qc_future(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcFuture> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc_future.Futures/QcFutureCustom` on the node.
+        pub fn qc_future_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcFutureCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc_future.Futures/QcFuturePerNode` on the node.
+        pub fn qc_future_per_node(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcFuturePerNode> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc_future.Futures/QcFuturePerNodeCustom` on the node.
+        pub fn qc_future_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcFuturePerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc_future.Futures/QcFutureReq` on the node.
+        pub fn qc_future_req(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcFutureReq> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc_future.Futures/QcFutureReqCustom` on the node.
+        pub fn qc_future_req_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcFutureReqCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc_future.Futures/QcFutureReqPerNode` on the node.
+        pub fn qc_future_req_per_node(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcFutureReqPerNode> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc_future.Futures/QcFutureReqPerNodeCustom` on the node.
+        pub fn qc_future_req_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcFutureReqPerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_qc_future.Futures/QcFutureOrdered` on the node.
+        pub fn qc_future_ordered(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QcFutureOrdered> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

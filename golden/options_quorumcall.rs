@@ -144,6 +144,26 @@ pub mod aggregates_gorums {
             self.0.nodes().map(AggregatesNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(AggregatesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/options_quorumcall.Aggregates/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(AggregatesNode(node)),
+            )
+        }
+
         /// Calls `options_quorumcall.Aggregates/QuorumCall` on every node; the caller chooses how to aggregate the replies.
         pub fn quorum_call(
             &self,
@@ -340,6 +360,62 @@ pub mod aggregates_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `options_quorumcall.Aggregates/QuorumCall` on the node.
+        pub fn quorum_call(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCall> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_quorumcall.Aggregates/QuorumCallCustom` on the node.
+        pub fn quorum_call_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_quorumcall.Aggregates/QuorumCallPerNode` on the node.
+        pub fn quorum_call_per_node(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallPerNode> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_quorumcall.Aggregates/QuorumCallPerNodeCustom` on the node.
+        pub fn quorum_call_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallPerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_quorumcall.Aggregates/QuorumCallReqCustom` on the node.
+        pub fn quorum_call_req_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallReqCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_quorumcall.Aggregates/QuorumCallReqPerNodeCustom` on the node.
+        pub fn quorum_call_req_per_node_custom(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallReqPerNodeCustom> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `options_quorumcall.Aggregates/QuorumCallOrdered` on the node.
+        pub fn quorum_call_ordered(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::QuorumCallOrdered> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

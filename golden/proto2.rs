@@ -289,6 +289,26 @@ pub mod proto2_gorums {
             self.0.nodes().map(Proto2Node)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(Proto2Node) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/proto2.Proto2/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(Proto2Node(node)),
+            )
+        }
+
         /// Calls `proto2.Proto2/Get` on every node; [`Proto2QuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -324,6 +344,14 @@ pub mod proto2_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `proto2.Proto2/Get` on the node.
+        pub fn get(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::Get> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

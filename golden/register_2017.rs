@@ -170,6 +170,26 @@ pub mod register_gorums {
             self.0.nodes().map(RegisterNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(RegisterNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/register_2017.Register/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(RegisterNode(node)),
+            )
+        }
+
         /// Reads the latest state of a quorum.
         pub fn read(
             &self,
@@ -325,6 +345,62 @@ pub mod register_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadNoQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register_2017.Register/Read` on the node.
+        pub fn read(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::Read> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register_2017.Register/ReadFuture` on the node.
+        pub fn read_future(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadFuture> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register_2017.Register/ReadCustomReturn` on the node.
+        pub fn read_custom_return(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadCustomReturn> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register_2017.Register/ReadCorrectable` on the node.
+        pub fn read_correctable(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadCorrectable> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register_2017.Register/Write` on the node.
+        pub fn write(
+            &self,
+            request: super::State,
+        ) -> gorums_runtime::NodeCall<methods::Write> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register_2017.Register/WriteFuture` on the node.
+        pub fn write_future(
+            &self,
+            request: super::State,
+        ) -> gorums_runtime::NodeCall<methods::WriteFuture> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register_2017.Register/WritePerNode` on the node.
+        pub fn write_per_node(
+            &self,
+            request: super::State,
+        ) -> gorums_runtime::NodeCall<methods::WritePerNode> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
     }

@@ -223,6 +223,26 @@ pub mod relab_gorums {
             self.0.nodes().map(RelabNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(RelabNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/relab_import.Relab/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(RelabNode(node)),
+            )
+        }
+
         /// Calls `relab_import.Relab/Get` on every node; [`RelabQuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -265,6 +285,14 @@ pub mod relab_gorums {
             &self,
         ) -> super::relab_client::RelabClient<gorums_runtime::NodeChannel> {
             super::relab_client::RelabClient::new(self.0.as_node().channel())
+        }
+
+        /// Calls `relab_import.Relab/Get` on the node.
+        pub fn get(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::Get> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

@@ -112,6 +112,26 @@ pub mod imports_gorums {
             self.0.nodes().map(ImportsNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(ImportsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/imports.Imports/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(ImportsNode(node)),
+            )
+        }
+
         /// Calls `imports.Imports/Get` on every node; [`ImportsQuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -180,6 +200,38 @@ pub mod imports_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `imports.Imports/Get` on the node.
+        pub fn get(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::Get> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `imports.Imports/GetVersion` on the node.
+        pub fn get_version(
+            &self,
+            request: ::shared_messages::Value,
+        ) -> gorums_runtime::NodeCall<methods::GetVersion> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `imports.Imports/Count` on the node.
+        pub fn count(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::Count> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `imports.Imports/Name` on the node.
+        pub fn name(
+            &self,
+            request: super::Request,
+        ) -> gorums_runtime::NodeCall<methods::Name> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

@@ -139,6 +139,26 @@ pub mod storage_gorums {
             self.0.nodes().map(StorageNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(StorageNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/storage.Storage/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(StorageNode(node)),
+            )
+        }
+
         /// Reads the newest value of a quorum.
         pub fn read_qc(
             &self,
@@ -200,6 +220,22 @@ pub mod storage_gorums {
             &self,
             request: super::WriteRequest,
         ) -> gorums_runtime::NodeCall<methods::WriteRpc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `storage.Storage/ReadQC` on the node.
+        pub fn read_qc(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `storage.Storage/WriteQC` on the node.
+        pub fn write_qc(
+            &self,
+            request: super::WriteRequest,
+        ) -> gorums_runtime::NodeCall<methods::WriteQc> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
     }

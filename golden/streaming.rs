@@ -727,6 +727,26 @@ pub mod transfer_gorums {
             self.0.nodes().map(TransferNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(TransferNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/streaming.Transfer/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(TransferNode(node)),
+            )
+        }
+
         /// Calls `streaming.Transfer/Confirm` on every node; [`TransferQuorumSpec::confirm_qf`] computes the result.
         pub fn confirm(
             &self,
@@ -787,6 +807,14 @@ pub mod transfer_gorums {
             > + Send + 'static,
         ) -> gorums_runtime::NodeCall<methods::Upload> {
             gorums_runtime::NodeCall::upload(&self.0, requests)
+        }
+
+        /// Calls `streaming.Transfer/Confirm` on the node.
+        pub fn confirm(
+            &self,
+            request: super::Receipt,
+        ) -> gorums_runtime::NodeCall<methods::Confirm> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

@@ -366,6 +366,26 @@ pub mod body_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = BodyNode> + '_ {
             self.0.nodes().map(BodyNode)
         }
+
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(BodyNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/tonic_names.Body/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(BodyNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `tonic_names.Body` service on one node.
@@ -818,6 +838,26 @@ pub mod context_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = ContextNode> + '_ {
             self.0.nodes().map(ContextNode)
+        }
+
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(ContextNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/tonic_names.context/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(ContextNode(node)),
+            )
         }
     }
 
@@ -1380,6 +1420,26 @@ pub mod t_gorums {
             self.0.nodes().map(TNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(TNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/tonic_names.T/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(TNode(node)),
+            )
+        }
+
         /// Calls `tonic_names.T/A` on every node; [`TQuorumSpec::a_qf`] computes the result.
         pub fn a(&self, request: super::M) -> gorums_runtime::QuorumCall<methods::A, Q>
         where
@@ -1425,6 +1485,16 @@ pub mod t_gorums {
         /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(&self) -> super::t_client::TClient<gorums_runtime::NodeChannel> {
             super::t_client::TClient::new(self.0.as_node().channel())
+        }
+
+        /// Calls `tonic_names.T/A` on the node.
+        pub fn a(&self, request: super::M) -> gorums_runtime::NodeCall<methods::A> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `tonic_names.T/_1` on the node.
+        pub fn _1(&self, request: super::M) -> gorums_runtime::NodeCall<methods::_1> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -1876,6 +1946,26 @@ pub mod b_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = BNode> + '_ {
             self.0.nodes().map(BNode)
         }
+
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(BNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/tonic_names.B/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(BNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `tonic_names.B` service on one node.
@@ -2317,6 +2407,26 @@ pub mod self_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = SelfNode> + '_ {
             self.0.nodes().map(SelfNode)
+        }
+
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(SelfNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/tonic_names.Self/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(SelfNode(node)),
+            )
         }
     }
 
@@ -2764,6 +2874,26 @@ pub mod read_svc_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = ReadSvcNode> + '_ {
             self.0.nodes().map(ReadSvcNode)
+        }
+
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(ReadSvcNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/tonic_names.ReadSvc/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(ReadSvcNode(node)),
+            )
         }
     }
 

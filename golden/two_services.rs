@@ -106,6 +106,26 @@ pub mod log_gorums {
             self.0.nodes().map(LogNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(LogNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/two_services.Log/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(LogNode(node)),
+            )
+        }
+
         /// Calls `two_services.Log/Append` on every node; [`LogQuorumSpec::append_qf`] computes the result.
         pub fn append(
             &self,
@@ -149,6 +169,19 @@ pub mod log_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `two_services.Log/Append` on the node.
+        pub fn append(
+            &self,
+            request: super::Entry,
+        ) -> gorums_runtime::NodeCall<methods::Append> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `two_services.Log/Last` on the node.
+        pub fn last(&self, request: ()) -> gorums_runtime::NodeCall<methods::Last> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `two_services.Log/Clear` on the node.
@@ -340,6 +373,26 @@ pub mod journal_gorums {
             self.0.nodes().map(JournalNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(JournalNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/two_services.Journal/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(JournalNode(node)),
+            )
+        }
+
         /// Calls `two_services.Journal/Clear` on every node; [`JournalQuorumSpec::clear_qf`] computes the result.
         pub fn clear(&self, request: ()) -> gorums_runtime::QuorumCall<methods::Clear, Q>
         where
@@ -384,6 +437,11 @@ pub mod journal_gorums {
 
         /// Calls `two_services.Journal/Last` on the node.
         pub fn last(&self, request: ()) -> gorums_runtime::NodeCall<methods::Last> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `two_services.Journal/Clear` on the node.
+        pub fn clear(&self, request: ()) -> gorums_runtime::NodeCall<methods::Clear> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
@@ -526,6 +584,26 @@ pub mod nothing_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = NothingNode> + '_ {
             self.0.nodes().map(NothingNode)
+        }
+
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(NothingNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/two_services.Nothing/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(NothingNode(node)),
+            )
         }
     }
 

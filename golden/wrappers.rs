@@ -103,6 +103,26 @@ pub mod wrappers_gorums {
             self.0.nodes().map(WrappersNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(WrappersNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/wrappers.Wrappers/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(WrappersNode(node)),
+            )
+        }
+
         /// Calls `wrappers.Wrappers/Text` on every node; [`WrappersQuorumSpec::text_qf`] computes the result.
         pub fn text(
             &self,
@@ -172,6 +192,27 @@ pub mod wrappers_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+
+        /// Calls `wrappers.Wrappers/Text` on the node.
+        pub fn text(
+            &self,
+            request: ::gorums_runtime::prost::alloc::string::String,
+        ) -> gorums_runtime::NodeCall<methods::Text> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `wrappers.Wrappers/Raw` on the node.
+        pub fn raw(
+            &self,
+            request: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
+        ) -> gorums_runtime::NodeCall<methods::Raw> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `wrappers.Wrappers/Number` on the node.
+        pub fn number(&self, request: u64) -> gorums_runtime::NodeCall<methods::Number> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

@@ -10,7 +10,7 @@
 //! where `storage` is the proto package. The runtime re-exports prost and tonic, so you need not depend on them. The
 //! output is identical to that of `protoc --rust-gorums_out`.
 //!
-//! `gorums.proto` is built in, so `import "gorums.proto";` needs no copy of the file.
+//! `gorums.proto` and `gorums_limits.proto` are built in, so importing them needs no copy of the files.
 //!
 //! # Choice of compiler
 //!

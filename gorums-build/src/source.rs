@@ -8,16 +8,19 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use prost::{DecodeError, Message};
-use protoc_gen_gorums_rs::GORUMS_PROTO;
+use protoc_gen_gorums_rs::{GORUMS_LIMITS_PROTO, GORUMS_PROTO};
 
 use crate::encoding;
 use crate::error::Error;
 #[cfg(feature = "protox")]
 use crate::pure_rust::compile as pure_rust;
 
-/// The import paths of the method options: ours, and the one used in Go.
-pub(crate) const GORUMS_PROTO_NAMES: [&str; 2] =
-    ["gorums.proto", "github.com/relab/gorums/gorums.proto"];
+/// The names and contents of the built-in protos. Protos for Gorums import `gorums.proto` by its Go path.
+pub(crate) const BUILT_IN: [(&str, &str); 3] = [
+    ("gorums.proto", GORUMS_PROTO),
+    ("github.com/relab/gorums/gorums.proto", GORUMS_PROTO),
+    ("gorums_limits.proto", GORUMS_LIMITS_PROTO),
+];
 
 /// The remedy for a protoc that was installed without the well-known types.
 const NO_INCLUDE_FILES: &str = "protoc cannot find its include files; install them (libprotobuf-dev on Debian), or \
@@ -125,7 +128,8 @@ pub(crate) fn compile(
 /// Returns an error if one of `protos` does not exist. The compilers blame the include path instead.
 fn missing_file(protos: &[&Path], includes: &[&Path]) -> Option<Error> {
     let is_built_in = |proto: &Path| {
-        proto.starts_with("google/protobuf") || GORUMS_PROTO_NAMES.map(Path::new).contains(&proto)
+        proto.starts_with("google/protobuf")
+            || BUILT_IN.iter().any(|(name, _)| proto == Path::new(name))
     };
     let missing = protos
         .iter()
@@ -172,11 +176,11 @@ fn run_protoc(
 ) -> Result<io::Result<Vec<u8>>, Error> {
     let directory = tempfile::tempdir().map_err(Error::io(&env::temp_dir()))?;
     let built_in = directory.path().join("include");
-    for name in GORUMS_PROTO_NAMES {
+    for (name, text) in BUILT_IN {
         let path = built_in.join(name);
         let parent = path.parent().unwrap_or(&built_in);
         fs::create_dir_all(parent).map_err(Error::io(parent))?;
-        fs::write(&path, GORUMS_PROTO).map_err(Error::io(&path))?;
+        fs::write(&path, text).map_err(Error::io(&path))?;
     }
     let set = directory.path().join("descriptor-set");
     // The built-in gorums.proto comes last, so that the user's copy takes precedence.

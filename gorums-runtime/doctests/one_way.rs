@@ -729,6 +729,26 @@ pub mod one_way_gorums {
             self.0.nodes().map(OneWayNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(OneWayNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/one_way.OneWay/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(OneWayNode(node)),
+            )
+        }
+
         /// Appends an entry at every node.
         ///
         /// The call starts immediately, without being awaited.
@@ -825,6 +845,16 @@ pub mod one_way_gorums {
             &self,
         ) -> super::one_way_client::OneWayClient<gorums_runtime::NodeChannel> {
             super::one_way_client::OneWayClient::new(self.0.as_node().channel())
+        }
+
+        /// Sends `one_way.OneWay/Append` to the node without waiting for a reply.
+        pub fn append(&self, request: super::Entry) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::Append>(&self.0, request)
+        }
+
+        /// Sends `one_way.OneWay/AppendPerNode` to the node without waiting for a reply.
+        pub fn append_per_node(&self, request: super::Entry) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::AppendPerNode>(&self.0, request)
         }
 
         /// Appends an entry at one node.

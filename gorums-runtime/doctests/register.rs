@@ -405,6 +405,26 @@ pub mod register_gorums {
             self.0.nodes().map(RegisterNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(RegisterNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/register.Register/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(RegisterNode(node)),
+            )
+        }
+
         /// Reads the newest value of a quorum.
         pub fn read(
             &self,
@@ -504,6 +524,46 @@ pub mod register_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadNoQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register.Register/Read` on the node.
+        pub fn read(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::Read> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register.Register/ReadAgreed` on the node.
+        pub fn read_agreed(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadAgreed> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register.Register/ReadForWrite` on the node.
+        pub fn read_for_write(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadForWrite> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register.Register/Write` on the node.
+        pub fn write(
+            &self,
+            request: super::State,
+        ) -> gorums_runtime::NodeCall<methods::Write> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register.Register/WritePerNode` on the node.
+        pub fn write_per_node(
+            &self,
+            request: super::State,
+        ) -> gorums_runtime::NodeCall<methods::WritePerNode> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 

@@ -21,6 +21,7 @@ chapters! {
     quorum_systems: "quorum_systems.md"
     wide_area: "wide_area.md"
     atomic_register: "atomic_register.md"
+    certificates: "certificates.md"
     nodes: "nodes.md"
     replicas: "replicas.md"
     interceptors: "interceptors.md"

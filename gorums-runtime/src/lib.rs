@@ -174,11 +174,12 @@ pub use hidden::simulation;
 /// [`NodeCall`], [`Unicast`] and [`Multicast`]. The methods of those return the types of this module.
 pub mod calls {
     pub use crate::client::call::{
-        Aggregated, Aggregation, AllReplies, CorrectableCall, Decide, Decided, Decision,
-        FirstReply, MulticastCall, NodeCallFuture, NodeCallHandle, Outstanding, QuorumCallFuture,
-        QuorumCallHandle, QuorumOf, Responses, Rest, SuccessfulResponses, Tally, Threshold,
-        WithNodeIds, WithNodeIdsFuture,
+        Aggregated, Aggregation, AllReplies, CorrectableCall, Decide, Decided, Decision, EachCall,
+        EachQuorumCall, FirstReply, MatchingReplies, MulticastCall, NodeCallFuture, NodeCallHandle,
+        Outstanding, QuorumCallFuture, QuorumCallHandle, QuorumOf, Responses, Rest,
+        SuccessfulResponses, Tally, Threshold, WithNodeIds, WithNodeIdsFuture,
     };
+    pub use crate::client::options::Verify;
     pub use crate::rpc::Idempotent;
 }
 

@@ -10,7 +10,7 @@
 //! * [`generate`] and [`generate_with_warnings`] run the pipeline.
 //! * [`respond`] implements the protoc plugin protocol.
 //! * [`Parameters`] configures the output.
-//! * [`GORUMS_PROTO`] is the file that declares the options.
+//! * [`GORUMS_PROTO`] and [`GORUMS_LIMITS_PROTO`] are the files that declare the options.
 //!
 //! All errors in the input are reported together as [`Problems`], each with its location and a remedy.
 #![warn(missing_docs)]
@@ -45,3 +45,6 @@ pub use problems::Problems;
 
 /// The contents of `gorums.proto`, which declares the method options.
 pub const GORUMS_PROTO: &str = include_str!("../proto/gorums.proto");
+
+/// The contents of `gorums_limits.proto`, which declares the options for size limits.
+pub const GORUMS_LIMITS_PROTO: &str = include_str!("../proto/gorums_limits.proto");

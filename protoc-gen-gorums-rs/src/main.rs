@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::{env, fs, panic};
 
-use protoc_gen_gorums_rs::{GORUMS_PROTO, Parameters, respond};
+use protoc_gen_gorums_rs::{GORUMS_LIMITS_PROTO, GORUMS_PROTO, Parameters, respond};
 
 const NAME: &str = "protoc-gen-rust-gorums";
 
@@ -18,7 +18,7 @@ const USAGE: &str = "\
 Usage: protoc-gen-rust-gorums [COMMAND]
 
 Commands:
-  proto <DIR>  Write gorums.proto, which declares the method options, to DIR (created if missing)
+  proto <DIR>  Write gorums.proto and gorums_limits.proto, which declare the method options, to DIR
 
 Options:
   -h, --help     Print help
@@ -85,9 +85,15 @@ fn answer_protoc() -> Result<(), Box<dyn Error>> {
 }
 
 fn write_proto(dir: &Path) -> Result<(), Box<dyn Error>> {
-    let path = dir.join("gorums.proto");
-    fs::create_dir_all(dir)
-        .and_then(|()| fs::write(&path, GORUMS_PROTO))
-        .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
-    print(&path.display().to_string())
+    for (name, text) in [
+        ("gorums.proto", GORUMS_PROTO),
+        ("gorums_limits.proto", GORUMS_LIMITS_PROTO),
+    ] {
+        let path = dir.join(name);
+        fs::create_dir_all(dir)
+            .and_then(|()| fs::write(&path, text))
+            .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+    }
+    // Scripts read this line as one path.
+    print(&dir.join("gorums.proto").display().to_string())
 }

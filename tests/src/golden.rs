@@ -34,12 +34,14 @@ golden! {
     options_qc
     options_qc_future
     options_quorumcall
+    own_option_numbers
     proto
     proto2
     register
     register_2017
     relab_import
     same_names
+    size_limits
     std_names
     storage
     streaming

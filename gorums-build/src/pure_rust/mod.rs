@@ -6,14 +6,13 @@ use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use protoc_gen_gorums_rs::GORUMS_PROTO;
 use protox::file::{
     ChainFileResolver, File, FileResolver, GoogleFileResolver, IncludeFileResolver,
 };
 
 use crate::error::Error;
 use crate::lexer::{Token, tokens};
-use crate::source::{GORUMS_PROTO_NAMES, below};
+use crate::source::{BUILT_IN, below};
 
 /// Returns the encoded descriptor set of `protos` and their imports.
 pub(crate) fn compile(protos: &[&Path], includes: &[&Path]) -> Result<Vec<u8>, Error> {
@@ -85,15 +84,14 @@ fn failure(message: String) -> Error {
     }
 }
 
-/// A resolver for the built-in gorums.proto.
+/// A resolver for the built-in protos.
 struct BuiltIn;
 
 impl FileResolver for BuiltIn {
     fn open_file(&self, name: &str) -> Result<File, protox::Error> {
-        if GORUMS_PROTO_NAMES.contains(&name) {
-            File::from_source(name, GORUMS_PROTO)
-        } else {
-            Err(protox::Error::file_not_found(name))
+        match BUILT_IN.iter().find(|(known, _)| *known == name) {
+            Some((_, text)) => File::from_source(name, text),
+            None => Err(protox::Error::file_not_found(name)),
         }
     }
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use tonic::Status;
 
-use crate::rpc::{AnyMessage, NodeId};
-use crate::server::handler::{Next, ServerCall, ServerInterceptor};
+use crate::rpc::{AnyMessage, MethodDescriptor, NodeId};
+use crate::server::handler::{Context, Next, ServerCall, ServerInterceptor};
 use crate::util::comma_separated;
 
 /// A server interceptor that only accepts calls from selected members of the server's system.
 ///
-/// Other callers get `PermissionDenied`. Install it with
+/// Other callers get `PermissionDenied`, and their requests are not decoded. Install it with
 /// [`Router::intercept`](crate::server::Router::intercept).
 ///
 /// The caller is identified by [`Context::peer`](crate::Context::peer). Unless the members use TLS,
@@ -70,8 +70,7 @@ impl AllowedPeers {
         self.names.is_empty() || names.any(|name| *name == method || *name == service)
     }
 
-    fn check(&self, call: &ServerCall) -> Result<(), Status> {
-        let (name, peer) = (call.name(), call.context().peer());
+    fn check(&self, name: &str, peer: Option<NodeId>) -> Result<(), Status> {
         let may_call = |id| self.ids.as_ref().is_none_or(|ids| ids.contains(&id));
         if !self.applies_to(name) || peer.is_some_and(may_call) {
             return Ok(());
@@ -91,8 +90,13 @@ impl AllowedPeers {
 }
 
 impl ServerInterceptor for AllowedPeers {
+    fn admit(&self, method: &MethodDescriptor, context: &Context) -> Result<(), Status> {
+        self.check(method.full_name(), context.peer())
+    }
+
+    /// Checks calls of unknown methods too, which are not offered to `admit`.
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
-        self.check(&call)?;
+        self.check(call.name(), call.context().peer())?;
         next.run(call).await
     }
 }

@@ -7,6 +7,10 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use super::id::NodeId;
+use crate::util::truncate;
+
+/// Room for the longest DNS name and a port.
+const MAX_UNTRUSTED_BYTES: usize = 260;
 
 /// A parsed node address.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -22,6 +26,8 @@ pub(crate) enum Address {
     /// The path of a Unix socket.
     #[cfg(unix)]
     Unix(Arc<Path>),
+    /// An address from an untrusted source that is never dialled, with the error of its calls.
+    Unusable(Arc<str>),
 }
 
 #[cfg(unix)]
@@ -113,6 +119,7 @@ impl Address {
             Self::Name { port, .. } => Some(*port),
             #[cfg(unix)]
             Self::Unix(_) => None,
+            Self::Unusable(_) => None,
         }
     }
 }
@@ -132,6 +139,26 @@ pub(crate) struct NodeAddress {
 }
 
 impl NodeAddress {
+    /// Parses an address that a faulty node may have chosen. One that is not a valid `host:port` is unusable.
+    pub(crate) fn untrusted(id: NodeId, text: &str) -> Self {
+        let text = Address::trim(text);
+        let name = truncate(text.to_owned(), MAX_UNTRUSTED_BYTES);
+        let parsed = match text.len() {
+            ..=MAX_UNTRUSTED_BYTES => Address::parse(text),
+            _ => invalid("it is too long"),
+        };
+        let parsed = parsed.and_then(|address| match address.port() {
+            Some(_) => Ok(address),
+            None => invalid("it is a Unix socket"),
+        });
+        let unusable = |why| format!("the node's address {name:?} is not usable: {why}");
+        Self {
+            id,
+            address: parsed.unwrap_or_else(|why| Address::Unusable(unusable(why).into())),
+            name: name.into(),
+        }
+    }
+
     /// Returns the host without port and IPv6 zone, or the path of a Unix socket.
     pub(crate) fn host(&self) -> &str {
         #[cfg(unix)]

@@ -11,6 +11,8 @@ pub struct MethodDescriptor {
     concurrent: bool,
     idempotent: bool,
     lane: Option<&'static str>,
+    max_request_bytes: Option<u32>,
+    max_reply_bytes: Option<u32>,
 }
 
 impl MethodDescriptor {
@@ -34,6 +36,8 @@ impl MethodDescriptor {
             concurrent: false,
             idempotent: false,
             lane: None,
+            max_request_bytes: None,
+            max_reply_bytes: None,
         }
     }
 
@@ -75,6 +79,32 @@ impl MethodDescriptor {
             lane: Some(lane),
             ..self
         }
+    }
+
+    /// Limits the encoded size of each request.
+    pub const fn with_max_request_bytes(self, bytes: u32) -> Self {
+        Self {
+            max_request_bytes: Some(bytes),
+            ..self
+        }
+    }
+
+    /// Limits the encoded size of each reply.
+    pub const fn with_max_reply_bytes(self, bytes: u32) -> Self {
+        Self {
+            max_reply_bytes: Some(bytes),
+            ..self
+        }
+    }
+
+    /// Returns the value of the method's `gorums.max_request_bytes` option.
+    pub const fn max_request_bytes(&self) -> Option<u32> {
+        self.max_request_bytes
+    }
+
+    /// Returns the value of the method's `gorums.max_reply_bytes` option.
+    pub const fn max_reply_bytes(&self) -> Option<u32> {
+        self.max_reply_bytes
     }
 
     /// Returns the value of the method's `gorums.lane` option.

@@ -40,6 +40,16 @@ impl Envelope {
         }
     }
 
+    /// Creates the envelope of a call that sends no requests itself.
+    pub(crate) fn unsent(method: &'static MethodDescriptor, deadline: Deadline) -> Self {
+        Self {
+            method,
+            deadline,
+            metadata: None,
+            timeout: None,
+        }
+    }
+
     /// Creates an envelope that sends the deadline to the nodes, even for a client-streaming method.
     pub(crate) fn with_timeout<M: Method>(
         mut metadata: Option<Arc<MetadataMap>>,

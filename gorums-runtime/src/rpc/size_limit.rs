@@ -4,6 +4,8 @@ use std::fmt;
 
 use tonic::Status;
 
+use super::method::MethodDescriptor;
+
 /// The allowance for the method name and metadata of a message on a node stream.
 const MAX_ENVELOPE_BYTES: usize = 64 * 1024;
 
@@ -26,6 +28,8 @@ pub(crate) struct MessageSize {
     /// The limit on the uncompressed payload, without metadata.
     max_bytes: usize,
     side: Side,
+    /// Whether the limit is an option of the method.
+    is_of_method: bool,
 }
 
 /// The side that enforces a limit.
@@ -57,7 +61,35 @@ impl MessageSize {
     /// Creates a limit of `bytes`, capped at gRPC's maximum of 4 GiB.
     pub(crate) fn new(bytes: usize, side: Side) -> Self {
         let max_bytes = bytes.min(u32::MAX as usize);
-        Self { max_bytes, side }
+        Self {
+            max_bytes,
+            side,
+            is_of_method: false,
+        }
+    }
+
+    /// Returns the limit for the requests of `method`.
+    #[inline]
+    pub(crate) fn for_requests(self, method: &MethodDescriptor) -> Self {
+        self.lowered_to(method.max_request_bytes())
+    }
+
+    /// Returns the limit for the replies of `method`.
+    #[inline]
+    pub(crate) fn for_replies(self, method: &MethodDescriptor) -> Self {
+        self.lowered_to(method.max_reply_bytes())
+    }
+
+    #[inline]
+    fn lowered_to(self, bytes: Option<u32>) -> Self {
+        match bytes.map(|bytes| bytes as usize) {
+            Some(max_bytes) if max_bytes < self.max_bytes => Self {
+                max_bytes,
+                is_of_method: true,
+                ..self
+            },
+            _ => self,
+        }
     }
 
     pub(crate) fn max_bytes(self) -> usize {
@@ -86,7 +118,12 @@ impl MessageSize {
     }
 
     fn exceeded_by(self, kind: &str, bytes: &dyn fmt::Display) -> Status {
-        let Self { max_bytes, side } = self;
+        let (max_bytes, side) = (self.max_bytes, self.side);
+        if self.is_of_method {
+            return Status::out_of_range(format!(
+                "the {kind} has {bytes} bytes, more than the {max_bytes} that the {side} allows for this method; raise gorums.max_{kind}_bytes in its proto"
+            ));
+        }
         Status::out_of_range(format!(
             "the {kind} has {bytes} bytes, more than the {side}'s max_message_size of {max_bytes}; raise that option at the {side}"
         ))

@@ -1,5 +1,7 @@
 //! The [`Server`] and its options.
 
+#[cfg(feature = "_tls-any")]
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::DuplexStream;
@@ -10,6 +12,8 @@ use tonic::server::NamedService;
 use tonic_reflection::server::{Builder, v1, v1alpha};
 
 use super::error::ServerError;
+#[cfg(feature = "_tls-any")]
+use super::handler::HandlersPerIdentity;
 use super::handler::ServerInterceptor;
 use super::listener::Listener;
 use super::peer::Clients;
@@ -21,7 +25,7 @@ use super::tonic_options::{PING_INTERVAL, PING_TIMEOUT, recommended_server, with
 use crate::net::flow::TAG_HEADER_BYTES;
 use crate::net::io::{KeepAlive, Window};
 #[cfg(feature = "_tls-any")]
-use crate::net::tls::RotatingCredentials;
+use crate::net::tls::{IdentityQuota, RotatingCredentials};
 use crate::util::timer_or;
 
 /// The default limit of hyper 1 on the headers of a request.
@@ -50,6 +54,8 @@ pub struct Server {
     /// `None` if the connections are not encrypted.
     #[cfg(feature = "_tls-any")]
     pub(crate) tls: Option<RotatingCredentials>,
+    #[cfg(feature = "_tls-any")]
+    pub(super) connections_per_identity: Option<Arc<IdentityQuota>>,
     /// Max time that shutdown waits for calls in flight.
     pub(crate) grace: Duration,
     pub(super) handshake_timeout: Duration,
@@ -79,6 +85,8 @@ impl Server {
             window: Some(Window::NODE_STREAM),
             #[cfg(feature = "_tls-any")]
             tls: None,
+            #[cfg(feature = "_tls-any")]
+            connections_per_identity: None,
             grace: Self::DEFAULT_GRACE,
             handshake_timeout: Self::DEFAULT_HANDSHAKE_TIMEOUT,
             max_connections: usize::MAX,
@@ -206,10 +214,33 @@ impl Server {
     }
 
     /// Limits the connections that the server has open at once. It accepts and immediately closes further ones, and logs a
-    /// warning. There is no limit by default; choose one below the process's limit on file descriptors.
+    /// warning. There is no limit by default; choose one below the process's limit on file descriptors. If clients may be
+    /// hostile, also set `max_connections_per_identity`.
     pub fn max_connections(mut self, connections: usize) -> Self {
         self.max_connections = connections;
         self
+    }
+
+    /// Limits the connections of each client that has proved its identity with [TLS](Self::tls). The server closes further
+    /// ones after their handshake, and logs a warning. The minimum is 1.
+    ///
+    /// An identity is the [node id](crate::PeerCertificate::node_id) of the client's certificate, or else its public key. There
+    /// is no limit by default, because many clients may share a certificate. A manager opens up to two connections per lane,
+    /// and its dead ones count until a [ping](Self::keep_alive) fails.
+    #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
+    pub fn max_connections_per_identity(mut self, connections: usize) -> Self {
+        self.connections_per_identity = Some(Arc::new(IdentityQuota::new(connections)));
+        self
+    }
+
+    /// Limits the running handlers of each [identity](Self::max_connections_per_identity), across all its connections, lanes
+    /// and transports. Further calls wait in their order of arrival, until they are cancelled. The minimum is 1.
+    ///
+    /// The limit is an [interceptor](Self::intercept), and runs inside those that were added before. It does not give way to
+    /// nested calls or to other lanes, so leave room for handlers that wait for later calls of the same peer.
+    #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
+    pub fn max_handlers_per_identity(self, handlers: usize) -> Self {
+        self.intercept(HandlersPerIdentity(IdentityQuota::new(handlers)))
     }
 
     /// Sets how long shutdown waits for calls in flight before it closes their connections. The default is 10 s.

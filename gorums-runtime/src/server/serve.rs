@@ -188,12 +188,16 @@ impl Server {
         E: Into<Box<dyn std::error::Error + Send + Sync>>,
     {
         #[cfg(feature = "_tls-any")]
-        let tls = self.tls.clone();
+        let (tls, quota) = (self.tls.clone(), self.connections_per_identity.clone());
         let incoming = incoming.map(|accepted| {
             let connection = accepted.map_err(Into::into)?;
             #[cfg(feature = "_tls-any")]
             if let Some(credentials) = &tls {
-                return Ok(AcceptedConnection::encrypted(connection, credentials));
+                return Ok(AcceptedConnection::encrypted(
+                    connection,
+                    credentials,
+                    quota.clone(),
+                ));
             }
             Ok(AcceptedConnection::plain(connection))
         });

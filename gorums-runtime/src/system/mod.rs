@@ -23,7 +23,7 @@ use tokio_util::task::AbortOnDrop;
 #[cfg(feature = "_tls-any")]
 use self::tls::SystemTls;
 use crate::client::configuration::{Configuration, ConfigurationError, Membership};
-use crate::client::manager::{Manager, ManagerError};
+use crate::client::manager::{Addresses, Manager, ManagerError};
 use crate::client::node::Node;
 use crate::client::node_state::{Connectivity, ConnectivityEvent, ConnectivityEvents};
 use crate::client::stream::ReverseService;
@@ -241,9 +241,33 @@ impl System {
         &self,
         members: impl IntoIterator<Item = (I, A)>,
     ) -> Result<(), ManagerError> {
+        self.change_to(members, Addresses::Trusted)
+    }
+
+    /// Like [`set_members`](Self::set_members), for addresses that faulty members may have chosen.
+    ///
+    /// # Errors
+    ///
+    /// See [`Manager::set_untrusted_nodes`]. On error, nothing changes.
+    ///
+    /// # Panics
+    ///
+    /// Outside of a tokio runtime.
+    pub fn set_untrusted_members<I: Into<NodeId>, A: AsRef<str>>(
+        &self,
+        members: impl IntoIterator<Item = (I, A)>,
+    ) -> Result<(), ManagerError> {
+        self.change_to(members, Addresses::Untrusted)
+    }
+
+    fn change_to<I: Into<NodeId>, A: AsRef<str>>(
+        &self,
+        members: impl IntoIterator<Item = (I, A)>,
+        source: Addresses,
+    ) -> Result<(), ManagerError> {
         let members = members.into_iter();
-        let members: Vec<_> = members.map(|(id, address)| (id.into(), address)).collect();
-        let changes = self.0.manager.change_to(members)?;
+        let members = members.map(|(id, address)| (id.into(), address));
+        let changes = self.0.manager.change_to(members, source)?;
         let changed = changes.changed.iter().map(Node::id);
         let changed = changed.chain(changes.removed);
         changed.for_each(|id| self.0.members.close_stale_streams(id));
@@ -251,7 +275,8 @@ impl System {
     }
 
     /// Replaces the certificate, private key and CAs of [`SystemBuilder::tls`] for new connections in both directions.
-    /// Existing connections stay open, so no call is lost.
+    /// Existing connections stay open, so no call is lost. Only those of
+    /// [node keys](crate::CredentialsBuilder::node_keys) that are no longer listed are closed.
     ///
     /// `docs/identity.md` in the repository describes how to rotate the CA.
     ///

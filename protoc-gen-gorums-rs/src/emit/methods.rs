@@ -1,6 +1,6 @@
 //! Emits a marker type for each method.
 
-use proc_macro2::TokenStream;
+use proc_macro2::{Literal, TokenStream};
 use quote::{format_ident, quote};
 
 use super::doc::doc;
@@ -62,7 +62,22 @@ fn method(code: &MethodCode<'_>) -> TokenStream {
         .lane
         .iter()
         .map(|lane| quote!(.with_lane(#lane)));
-    let facts: Vec<_> = facts.map(|(_, fact)| fact).chain(lane).collect();
+    let limits = [
+        (
+            code.method.max_request_bytes,
+            quote!(with_max_request_bytes),
+        ),
+        (code.method.max_reply_bytes, quote!(with_max_reply_bytes)),
+    ];
+    let limits = limits.into_iter().filter_map(|(bytes, setter)| {
+        let bytes = Literal::u32_unsuffixed(bytes?);
+        Some(quote!(.#setter(#bytes)))
+    });
+    let facts: Vec<_> = facts
+        .map(|(_, fact)| fact)
+        .chain(lane)
+        .chain(limits)
+        .collect();
     let descriptor = (!facts.is_empty()).then(|| {
         quote! {
             const DESCRIPTOR: gorums_runtime::MethodDescriptor =

@@ -17,12 +17,10 @@ pub(super) fn node(service: &ServiceCode<'_>, names: &Names, has_client: bool) -
         service.service.full_name
     )]);
     let client = has_client.then(|| client(service));
-    let calls = service.methods.iter().filter(|code| {
-        matches!(
-            code.method.form(),
-            Form::Node | Form::Upload | Form::Unicast
-        )
-    });
+    let calls = service
+        .methods
+        .iter()
+        .filter(|code| code.method.shape.is_unary() || code.method.form() == Form::Upload);
     let calls = calls.map(|code| call(code, names));
     quote! {
         #type_doc
@@ -76,13 +74,21 @@ fn call(code: &MethodCode<'_>, names: &Names) -> TokenStream {
         ..
     } = code;
     let function = names.node_function(code);
-    let form = code.method.form();
+    let form = match code.method.form() {
+        Form::Multicast => Form::Unicast,
+        form => form,
+    };
     let default = match form {
         Form::Unicast => format!("Sends `{full_name}` to the node without waiting for a reply."),
         Form::Upload => format!("Calls `{full_name}` on the node with a stream of requests."),
         _ => format!("Calls `{full_name}` on the node."),
     };
-    let lines = code.documentation(default, (form == Form::Unicast).then_some(SENT));
+    // The proto's comment describes the call to all nodes.
+    let lines = if code.method.has_many_nodes() {
+        vec![default]
+    } else {
+        code.documentation(default, (form == Form::Unicast).then_some(SENT))
+    };
     let doc = function_doc(code, lines, &function);
     let function = format_ident!("{function}");
     match form {

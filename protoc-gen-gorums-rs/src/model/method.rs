@@ -19,6 +19,8 @@ pub(crate) struct Method {
     pub(crate) concurrent: bool,
     /// The name of the connection that carries the method's calls.
     pub(crate) lane: Option<String>,
+    pub(crate) max_request_bytes: Option<u32>,
+    pub(crate) max_reply_bytes: Option<u32>,
     /// Whether `idempotency_level` is set, which allows thrifty calls.
     pub(crate) idempotent: bool,
     pub(crate) deprecated: bool,
@@ -90,6 +92,11 @@ impl Method {
             CallType::QuorumCall => aggregated(Start::Awaited),
             CallType::Async => aggregated(Start::Made),
         }
+    }
+
+    /// Returns whether the method is called on a configuration.
+    pub(crate) fn has_many_nodes(&self) -> bool {
+        self.call_type.is_quorum_call() || self.call_type == CallType::Multicast
     }
 
     /// Returns whether the method has no reply.

@@ -117,6 +117,8 @@ impl Reader {
             custom_return_type: custom_return_type.and_then(|(_, full_name)| full_name),
             concurrent: options.has(MethodOption::Concurrent),
             lane: options.lane,
+            max_request_bytes: options.max_request_bytes,
+            max_reply_bytes: options.max_reply_bytes,
             idempotent: method.options.as_ref().is_some_and(|options| {
                 options.idempotency_level() != IdempotencyLevel::IdempotencyUnknown
             }),

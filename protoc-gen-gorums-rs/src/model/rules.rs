@@ -61,6 +61,12 @@ impl Declared<'_> {
                 ));
             }
         }
+        let is_one_way = matches!(call_type, CallType::Multicast | CallType::Unicast);
+        if self.options.has(MethodOption::MaxReplyBytes) && is_one_way {
+            broken.push(
+                "`gorums.max_reply_bytes` has no effect on a one-way method; remove it".to_owned(),
+            );
+        }
         let to_many = call_type.is_quorum_call() || call_type == CallType::Multicast;
         if self.options.has(MethodOption::PerNodeArg) && !to_many {
             broken.push(
@@ -157,7 +163,7 @@ mod tests {
             ]
             .into(),
             custom_return_type: Some("M".to_owned()),
-            lane: None,
+            ..MethodOptions::default()
         };
         let declared = Declared {
             options: &options,

@@ -1,17 +1,17 @@
-//! The options that `gorums.proto` declares.
+//! The options that `gorums.proto` and `gorums_limits.proto` declare.
 
 use prost_types::field_descriptor_proto::Type;
 
 macro_rules! options {
     ($($option:ident = $name:literal,)*) => {
-        /// An option that `gorums.proto` declares.
+        /// A Gorums option.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub(crate) enum MethodOption {
             $($option,)*
         }
 
         impl MethodOption {
-            /// All options, in the order of `gorums.proto`.
+            /// All options, in the order of their declarations.
             pub(crate) const ALL: &[Self] = &[$(Self::$option,)*];
 
             /// Returns the option's name without the package.
@@ -40,6 +40,8 @@ options! {
     Ordered = "ordered",
     Concurrent = "concurrent",
     Lane = "lane",
+    MaxRequestBytes = "max_request_bytes",
+    MaxReplyBytes = "max_reply_bytes",
 }
 
 impl MethodOption {
@@ -52,6 +54,7 @@ impl MethodOption {
     pub(crate) fn value_type(self) -> Type {
         match self {
             Self::CustomReturnType | Self::Lane => Type::String,
+            Self::MaxRequestBytes | Self::MaxReplyBytes => Type::Uint32,
             _ => Type::Bool,
         }
     }
@@ -63,12 +66,14 @@ mod tests {
 
     #[test]
     fn gorums_proto_declares_exactly_the_known_options() {
-        let body = crate::GORUMS_PROTO
-            .split_once("extend google.protobuf.MethodOptions {")
-            .unwrap()
-            .1;
-        let declared: Vec<_> = body
-            .lines()
+        let bodies = [crate::GORUMS_PROTO, crate::GORUMS_LIMITS_PROTO].map(|it| {
+            it.split_once("extend google.protobuf.MethodOptions {")
+                .unwrap()
+                .1
+        });
+        let declared: Vec<_> = bodies
+            .iter()
+            .flat_map(|body| body.lines())
             .filter_map(|line| line.trim().split_once(" = "))
             .map(|(declaration, _)| declaration.rsplit(' ').next().unwrap())
             .collect();

@@ -47,6 +47,8 @@ pub(crate) struct MethodOptions {
     pub(crate) set: BTreeSet<MethodOption>,
     pub(crate) custom_return_type: Option<String>,
     pub(crate) lane: Option<String>,
+    pub(crate) max_request_bytes: Option<u32>,
+    pub(crate) max_reply_bytes: Option<u32>,
 }
 
 impl MethodOptions {
@@ -202,6 +204,14 @@ impl Declaration {
                 return Err(self.wrong_type(expected));
             }
             (Type::Bool, Value::Varint(value)) => value != 0,
+            (Type::Uint32, Value::Varint(value)) => {
+                let limit = match option {
+                    MethodOption::MaxRequestBytes => &mut options.max_request_bytes,
+                    _ => &mut options.max_reply_bytes,
+                };
+                *limit = Some(u32::try_from(value).unwrap_or(u32::MAX));
+                true
+            }
             (Type::String, Value::Bytes(value)) if option == MethodOption::Lane => {
                 options.lane = Some(String::from_utf8_lossy(value).into_owned());
                 true
@@ -235,10 +245,10 @@ impl Declaration {
     }
 
     fn wrong_type(&self, expected: Type) -> String {
-        let expected = if expected == Type::String {
-            "string"
-        } else {
-            "bool"
+        let expected = match expected {
+            Type::String => "string",
+            Type::Uint32 => "uint32",
+            _ => "bool",
         };
         format!(
             "option `gorums.{}` has the wrong type in `{}`; declare it as `{expected} {} = ...;`",

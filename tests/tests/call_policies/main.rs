@@ -1,8 +1,10 @@
-//! Overload, hedging, retries, node health and stragglers, on a simulated clock.
+//! Overload, hedging, retries, endings, node health and stragglers, on a simulated clock.
 
 mod admission;
 mod budgets;
 mod cluster;
+mod each;
+mod endings;
 mod health;
 mod healthy;
 mod hedging;

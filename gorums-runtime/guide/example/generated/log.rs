@@ -266,6 +266,26 @@ pub mod log_gorums {
             self.0.nodes().map(LogNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(LogNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/log.Log/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(LogNode(node)),
+            )
+        }
+
         /// Appends an entry on all members. The leader calls it.
         pub fn append(
             &self,
@@ -325,6 +345,19 @@ pub mod log_gorums {
 
         /// Returns the longest log of a majority. Clients call any member.
         pub fn read(&self, request: ()) -> gorums_runtime::NodeCall<methods::Read> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `log.Log/Append` on the node.
+        pub fn append(
+            &self,
+            request: super::Entry,
+        ) -> gorums_runtime::NodeCall<methods::Append> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `log.Log/Fetch` on the node.
+        pub fn fetch(&self, request: ()) -> gorums_runtime::NodeCall<methods::Fetch> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
@@ -599,6 +632,26 @@ pub mod snapshots_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = SnapshotsNode> + '_ {
             self.0.nodes().map(SnapshotsNode)
         }
+
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(SnapshotsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/log.Snapshots/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(SnapshotsNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `log.Snapshots` service on one node.
@@ -862,6 +915,26 @@ pub mod follower_gorums {
             self.0.nodes().map(FollowerNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(FollowerNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/log.Follower/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(FollowerNode(node)),
+            )
+        }
+
         /// Calls `log.Follower/Appended` on every node; there are no replies.
         ///
         /// The call starts immediately, without being awaited.
@@ -903,6 +976,11 @@ pub mod follower_gorums {
             &self,
         ) -> super::follower_client::FollowerClient<gorums_runtime::NodeChannel> {
             super::follower_client::FollowerClient::new(self.0.as_node().channel())
+        }
+
+        /// Sends `log.Follower/Appended` to the node without waiting for a reply.
+        pub fn appended(&self, request: super::Entry) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::Appended>(&self.0, request)
         }
     }
 

@@ -164,6 +164,26 @@ pub mod storage_gorums {
             self.0.nodes().map(StorageNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(StorageNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/storage.Storage/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(StorageNode(node)),
+            )
+        }
+
         /// All nodes, decided by a quorum function.
         pub fn read(
             &self,
@@ -337,6 +357,75 @@ pub mod storage_gorums {
         /// The call starts immediately, without being awaited.
         pub fn hint(&self, request: super::Entry) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Hint>(&self.0, request)
+        }
+
+        /// Calls `storage.Storage/Read` on the node.
+        pub fn read(
+            &self,
+            request: super::Key,
+        ) -> gorums_runtime::NodeCall<methods::Read> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `storage.Storage/Write` on the node.
+        pub fn write(
+            &self,
+            request: super::Entry,
+        ) -> gorums_runtime::NodeCall<methods::Write> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `storage.Storage/WriteShards` on the node.
+        pub fn write_shards(
+            &self,
+            request: super::Entry,
+        ) -> gorums_runtime::NodeCall<methods::WriteShards> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `storage.Storage/ReadAgreed` on the node.
+        pub fn read_agreed(
+            &self,
+            request: super::Key,
+        ) -> gorums_runtime::NodeCall<methods::ReadAgreed> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `storage.Storage/WriteFuture` on the node.
+        pub fn write_future(
+            &self,
+            request: super::Entry,
+        ) -> gorums_runtime::NodeCall<methods::WriteFuture> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `storage.Storage/Collect` on the node.
+        pub fn collect(
+            &self,
+            request: super::Key,
+        ) -> gorums_runtime::NodeCall<methods::Collect> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `storage.Storage/CollectAsync` on the node.
+        pub fn collect_async(
+            &self,
+            request: super::Key,
+        ) -> gorums_runtime::NodeCall<methods::CollectAsync> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `storage.Storage/ReadCorrectable` on the node.
+        pub fn read_correctable(
+            &self,
+            request: super::Key,
+        ) -> gorums_runtime::NodeCall<methods::ReadCorrectable> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Sends `storage.Storage/Spread` to the node without waiting for a reply.
+        pub fn spread(&self, request: super::Entry) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::Spread>(&self.0, request)
         }
     }
 

@@ -3,10 +3,13 @@
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use gorums_quorum::{NodeSet, QuorumSystem};
+use gorums_quorum::QuorumSystem;
 
 use super::correctable::{Correct, Correctable, CorrectableCall, Correction};
 use super::decide::{Decide, Outstanding, Tally};
+use super::ending::{
+    AllReplies, Decision, Ending, FirstReply, MatchingReplies, QuorumOf, Threshold,
+};
 use super::error::QuorumCallError;
 use super::quorum::{QuorumCall, QuorumCallHandle};
 use super::replies::Replies;
@@ -70,8 +73,8 @@ impl<M: Method> AggregateCall<M> {
     /// Skipped nodes count towards the total, so that any two majorities intersect. A streaming
     /// node counts once, and all its replies so far are returned.
     pub fn majority(self) -> QuorumCall<Aggregated<M>, Threshold> {
-        let majority = self.0.configuration.size() / 2 + 1;
-        self.threshold(majority)
+        let majority = Threshold::majority(&self.0.configuration);
+        self.decided_by(majority)
     }
 
     /// Waits for replies from all nodes that are not skipped.
@@ -106,6 +109,46 @@ impl<M: Method> AggregateCall<M> {
         S: QuorumSystem<Node = NodeId> + Clone,
     {
         self.decided_by(QuorumOf(system.clone()))
+    }
+
+    /// Waits until a quorum of `system` has sent replies with equal keys, and returns those replies.
+    ///
+    /// `key` runs once per reply. The key, such as a digest, must cover everything that you use of the replies. Otherwise a
+    /// lying node could match the key and send a different value.
+    ///
+    /// The call fails with [`Incomplete`](crate::errors::QuorumCallErrorKind::Incomplete) as soon as no key can reach a
+    /// quorum. The error then [holds all replies](QuorumCallError::replies_of). This method does not compile if the nodes
+    /// stream their replies; use [`Replies::agree`] there.
+    ///
+    /// ```no_run
+    /// # use gorums_runtime::errors::QuorumCallError;
+    /// # use gorums_runtime::quorum::Quorums;
+    /// # use gorums_runtime::{AggregateCall, Method, NodeId};
+    /// # use prost::Message;
+    /// # async fn example<M: Method>(call: AggregateCall<M>, two_thirds: Quorums<NodeId>) -> Result<(), QuorumCallError> {
+    /// let equal = call.matching(&two_thirds, |reply| reply.encode_to_vec()).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn matching<S, K, F>(
+        self,
+        system: &S,
+        key: F,
+    ) -> QuorumCall<Aggregated<M>, MatchingReplies<S, K, F>>
+    where
+        S: QuorumSystem<Node = NodeId> + Clone,
+        K: Eq,
+        F: FnMut(&M::Reply) -> K,
+    {
+        const {
+            let is_unary = !M::DESCRIPTOR.streams_replies();
+            assert!(
+                is_unary,
+                "`matching` needs a method with one reply per node"
+            );
+        }
+        let matching = MatchingReplies::new(system, key, &self.0.configuration);
+        self.decided_by(matching)
     }
 
     /// Waits for the replies that `aggregation` requires.
@@ -201,46 +244,40 @@ impl<M: Method> Method for Aggregated<M> {
 
 impl<M: Idempotent> Idempotent for Aggregated<M> {}
 
-/// The aggregation of [`AggregateCall::first`].
-#[derive(Clone, Copy, Debug)]
-pub struct FirstReply;
+/// Implements [`Decide`] with an [`Ending`].
+macro_rules! decide_by {
+    ([$($parameters:tt)*] $ending:ty => $output:ty) => {
+        impl<M: Method, $($parameters)*> Decide<$ending> for Aggregated<M> {
+            type Output = $output;
 
-impl<M: Method> Decide<FirstReply> for Aggregated<M> {
-    type Output = M::Reply;
+            fn decide(tally: Tally<'_, Self, $ending>) -> Option<$output> {
+                tally.spec.decide(tally.replies)
+            }
 
-    fn decide(tally: Tally<'_, Self, FirstReply>) -> Option<M::Reply> {
-        tally.replies.take_first()
-    }
+            fn reachable(spec: &$ending, replies: &Replies<M::Reply>, rest: &Outstanding<'_>) -> bool {
+                spec.reachable(replies, rest)
+            }
+
+            fn is_complete(spec: &$ending, replies: &mut Replies<M::Reply>) -> Option<bool> {
+                spec.is_complete(replies)
+            }
+
+            fn selects_replies(spec: &$ending) -> bool {
+                Ending::<M::Reply>::selects_replies(spec)
+            }
+        }
+    };
 }
 
-/// The aggregation of [`AggregateCall::threshold`] and [`AggregateCall::majority`].
-#[derive(Clone, Copy, Debug)]
-pub struct Threshold(usize);
-
-impl Threshold {
-    fn of(replies: usize) -> Self {
-        Self(replies.max(1))
-    }
-}
-
-impl<M: Method> Decide<Threshold> for Aggregated<M> {
-    type Output = Replies<M::Reply>;
-
-    fn decide(tally: Tally<'_, Self, Threshold>) -> Option<Replies<M::Reply>> {
-        let replies = tally.replies;
-        replies
-            .reaches_threshold(tally.spec.0)
-            .then(|| std::mem::take(replies))
-    }
-
-    fn reachable(
-        threshold: &Threshold,
-        replies: &Replies<M::Reply>,
-        rest: &Outstanding<'_>,
-    ) -> bool {
-        replies.replied() + rest.nodes() >= threshold.0
-    }
-}
+decide_by!([] FirstReply => M::Reply);
+decide_by!([] Threshold => Replies<M::Reply>);
+decide_by!([] AllReplies => Replies<M::Reply>);
+decide_by!([S: QuorumSystem<Node = NodeId>] QuorumOf<S> => Replies<M::Reply>);
+decide_by!([T: Send + 'static, F: Fn(&mut Replies<M::Reply>) -> Option<T>] Decision<F> => T);
+decide_by!(
+    [S: QuorumSystem<Node = NodeId>, K: Eq, F: FnMut(&M::Reply) -> K]
+    MatchingReplies<S, K, F> => Replies<M::Reply>
+);
 
 impl<M: Method> Correct<Threshold> for Aggregated<M> {
     type Output = M::Reply;
@@ -254,76 +291,6 @@ impl<M: Method> Correct<Threshold> for Aggregated<M> {
         } else {
             Correction::preliminary(latest, level)
         })
-    }
-}
-
-/// The aggregation of [`AggregateCall::all`].
-#[derive(Clone, Copy, Debug)]
-pub struct AllReplies;
-
-impl<M: Method> Decide<AllReplies> for Aggregated<M> {
-    type Output = Replies<M::Reply>;
-
-    fn decide(tally: Tally<'_, Self, AllReplies>) -> Option<Replies<M::Reply>> {
-        let replies = tally.replies;
-        let asked = replies.asked();
-        replies
-            .reaches_threshold(asked)
-            .then(|| std::mem::take(replies))
-    }
-
-    fn reachable(_: &AllReplies, replies: &Replies<M::Reply>, rest: &Outstanding<'_>) -> bool {
-        replies.replied() + rest.nodes() >= replies.asked()
-    }
-}
-
-/// The aggregation of [`AggregateCall::quorum_of`].
-#[derive(Clone, Debug)]
-pub struct QuorumOf<S>(pub(super) S);
-
-impl<M, S> Decide<QuorumOf<S>> for Aggregated<M>
-where
-    M: Method,
-    S: QuorumSystem<Node = NodeId>,
-{
-    type Output = Replies<M::Reply>;
-
-    fn decide(tally: Tally<'_, Self, QuorumOf<S>>) -> Option<Replies<M::Reply>> {
-        let replies = tally.replies;
-        replies.form(&tally.spec.0).then(|| std::mem::take(replies))
-    }
-
-    fn reachable(
-        QuorumOf(system): &QuorumOf<S>,
-        replies: &Replies<M::Reply>,
-        rest: &Outstanding<'_>,
-    ) -> bool {
-        let universe = system.universe();
-        let positions = |nodes: &mut dyn Iterator<Item = NodeId>| -> NodeSet {
-            nodes.filter_map(|node| universe.position(&node)).collect()
-        };
-        let mut lost = positions(&mut rest.lost().iter().copied());
-        lost.subtract(&positions(&mut replies.node_ids()));
-        system.is_quorum_without(&lost)
-    }
-}
-
-/// The aggregation of [`AggregateCall::quorum`].
-#[derive(Clone)]
-pub struct Decision<F>(pub(super) F);
-
-debug_fields!([F] Decision<F>, |_| {});
-
-impl<M, T, F> Decide<Decision<F>> for Aggregated<M>
-where
-    M: Method,
-    T: Send + 'static,
-    F: Fn(&mut Replies<M::Reply>) -> Option<T>,
-{
-    type Output = T;
-
-    fn decide(tally: Tally<'_, Self, Decision<F>>) -> Option<T> {
-        tally.spec.0(tally.replies)
     }
 }
 
@@ -349,6 +316,7 @@ impl<M: Method> AsyncCall<M> {
     }
 
     option_methods!(decided 0.0.options);
+    option_methods!(grace 0.0.options);
 
     /// Starts a call that waits for the first successful reply.
     pub fn first(self) -> QuorumCallHandle<M::Reply> {
@@ -376,6 +344,19 @@ impl<M: Method> AsyncCall<M> {
         S: QuorumSystem<Node = NodeId> + Clone + Send + Sync + 'static,
     {
         self.0.quorum_of(system).start()
+    }
+
+    /// Starts a call that waits for replies with equal keys. See [`AggregateCall::matching`].
+    pub fn matching<S, K>(
+        self,
+        system: &S,
+        key: impl FnMut(&M::Reply) -> K + Send + 'static,
+    ) -> QuorumCallHandle<Replies<M::Reply>>
+    where
+        S: QuorumSystem<Node = NodeId> + Clone + Send + Sync + 'static,
+        K: Eq + Send + 'static,
+    {
+        self.0.matching(system, key).start()
     }
 
     /// Starts a call that waits for the replies that `aggregation` requires.

@@ -5,6 +5,7 @@ use std::error::Error;
 use std::fmt;
 use std::sync::Arc;
 
+use gorums_quorum::{NodeSet, QuorumSystem};
 use tonic::Status;
 
 use super::replies::{Replies, Shortage};
@@ -45,7 +46,7 @@ pub enum QuorumCallErrorKind {
     Closed,
     /// The call was made by a handler whose own call was cancelled.
     Cancelled,
-    /// The quorum function or the per-node function panicked. See
+    /// The quorum function, the per-node function, or the function of `matching` or `grace` panicked. See
     /// [`panic_message`](QuorumCallError::panic_message).
     Panicked,
     /// The call was not sent, because it is [thrifty](crate::Thrifty) and its method is not
@@ -204,6 +205,48 @@ impl QuorumCallError {
         &self.0.errors
     }
 
+    /// Returns the cause on which the errors of a quorum of `system` agree. `cause` extracts it from a node's error.
+    ///
+    /// If some nodes may lie, use a system whose quorums contain an honest node, such as
+    /// [`one_correct`](crate::quorum::Quorums::one_correct). If several causes have a quorum, this returns the one with the
+    /// most nodes, and among those the earliest.
+    ///
+    /// A call fails as soon as it cannot succeed, which may be before enough errors have arrived. Give it a
+    /// [grace period](crate::QuorumCall::grace) to wait for more.
+    ///
+    /// ```
+    /// use gorums_runtime::errors::{NodeError, QuorumCallError};
+    /// use gorums_runtime::quorum::Quorums;
+    /// use gorums_runtime::{NodeId, tonic::Code};
+    ///
+    /// fn is_missing(error: &QuorumCallError, majority: &Quorums<NodeId>) -> bool {
+    ///     error.agreed_cause(majority, NodeError::code) == Some(Code::NotFound)
+    /// }
+    /// ```
+    pub fn agreed_cause<K: Eq>(
+        &self,
+        system: &(impl QuorumSystem<Node = NodeId> + ?Sized),
+        mut cause: impl FnMut(&NodeError) -> K,
+    ) -> Option<K> {
+        let mut groups: Vec<(K, NodeSet)> = Vec::new();
+        for error in self.errors() {
+            let Some(position) = system.universe().position(&error.node_id()) else {
+                continue;
+            };
+            let cause = cause(error);
+            match groups.iter_mut().find(|(other, _)| *other == cause) {
+                Some((_, nodes)) => _ = nodes.insert(position),
+                None => groups.push((cause, NodeSet::from_iter([position]))),
+            }
+        }
+        groups.retain(|(_, nodes)| system.is_quorum(nodes));
+        let largest = groups
+            .into_iter()
+            .rev()
+            .max_by_key(|(_, nodes)| nodes.len());
+        largest.map(|(cause, _)| cause)
+    }
+
     /// Returns whether any node may have handled the request, or may still do so. See
     /// [`NodeError::may_be_handled`].
     pub fn may_be_handled(&self) -> bool {
@@ -264,6 +307,13 @@ impl fmt::Display for QuorumCallError {
             Some(Shortage::Quorum(nodes)) => write!(
                 f,
                 "{senders} replied, which is not a quorum of the {nodes} nodes"
+            ),
+            Some(Shortage::Agreement(0 | 1)) => {
+                write!(f, "{senders} replied, which is not a quorum")
+            }
+            Some(Shortage::Agreement(values)) => write!(
+                f,
+                "{senders} replied with {values} different values, and no quorum agrees on one"
             ),
             None => write!(f, "{senders} replied, which did not decide the call"),
         }

@@ -1,9 +1,12 @@
-//! The kinds of call: quorum, aggregate, correctable, single-node and one-way.
+//! The kinds of call: quorum, aggregate, correctable, `each`, single-node and one-way.
 
 mod aggregate;
 mod correctable;
 mod decide;
+mod each;
+mod ending;
 mod error;
+mod grace;
 mod not_a_future;
 mod one_way;
 mod one_way_send;
@@ -14,17 +17,17 @@ mod quorum_future;
 mod replies;
 mod responses;
 mod rest;
+mod running;
 mod single_node;
 mod stub;
 mod task;
 
-pub use aggregate::{
-    AggregateCall, Aggregated, Aggregation, AllReplies, AsyncCall, Decision, FirstReply, QuorumOf,
-    Threshold,
-};
+pub use aggregate::{AggregateCall, Aggregated, Aggregation, AsyncCall};
 pub(crate) use correctable::Progress;
 pub use correctable::{Correct, Correctable, CorrectableCall, Correction};
 pub use decide::{Decide, Decided, Outstanding, Tally};
+pub use each::{EachCall, EachQuorumCall};
+pub use ending::{AllReplies, Decision, FirstReply, MatchingReplies, QuorumOf, Threshold};
 pub use error::{MulticastError, QuorumCallError, QuorumCallErrorKind};
 pub use not_a_future::Started;
 pub use one_way::{Multicast, MulticastCall, Unicast};

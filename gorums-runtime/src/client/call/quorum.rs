@@ -5,16 +5,19 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use futures::FutureExt;
+use futures::future::BoxFuture;
+use tokio::runtime::Handle;
 
 use super::decide::{Decide, Decided};
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
 use super::not_a_future::not_a_future;
-use super::quorum_future::{FutureState, QuorumCallFuture, RunningCall, WithNodeIdsFuture};
+use super::quorum_future::{FutureState, OpenedCall, QuorumCallFuture, WithNodeIdsFuture};
+use super::replies::Replies;
 use super::rest::Rest;
 use super::stub::{CallArgs, Caller};
 use super::task::CallTask;
 use crate::client::options::option_methods;
-use crate::rpc::{MethodDescriptor, NodeId};
+use crate::rpc::{Method, MethodDescriptor, NodeId};
 use crate::util::debug_fields;
 
 /// A quorum call that has not started. Configure it, then await it.
@@ -126,7 +129,7 @@ impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
     ///
     /// Fails in the same cases as awaiting the call.
     pub async fn with_rest(self) -> Result<(M::Output, Rest<M::Reply>), QuorumCallError> {
-        RunningCall::run_with_rest(self).await
+        OpenedCall::run_with_rest(self).await
     }
 }
 
@@ -137,11 +140,12 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> QuorumCall<M, Q> {
     pub fn start(self) -> QuorumCallHandle<M::Output> {
         let runtime = self.args.configuration.tasks().runtime().clone();
         let call = self.with_node_ids().into_future().boxed();
-        QuorumCallHandle {
-            method: M::DESCRIPTOR,
-            task: CallTask::start(call, &runtime),
-        }
+        QuorumCallHandle::spawn(M::DESCRIPTOR, call, &runtime)
     }
+}
+
+impl<M: Decide<Q, Output = Replies<<M as Method>::Reply>>, Q> QuorumCall<M, Q> {
+    option_methods!(grace args.options);
 }
 
 impl<M: Decide<Q>, Q: Send + Sync + 'static> IntoFuture for QuorumCall<M, Q> {
@@ -196,6 +200,15 @@ pub struct QuorumCallHandle<T> {
 type Outcome<T> = Result<Decided<T>, QuorumCallError>;
 
 impl<T: Send + 'static> QuorumCallHandle<T> {
+    pub(super) fn spawn(
+        method: MethodDescriptor,
+        call: BoxFuture<'static, Outcome<T>>,
+        runtime: &Handle,
+    ) -> Self {
+        let task = CallTask::start(call, runtime);
+        Self { method, task }
+    }
+
     /// Returns whether the call has finished.
     pub fn is_done(&self) -> bool {
         self.task.is_done()

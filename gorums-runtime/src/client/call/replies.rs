@@ -73,6 +73,8 @@ pub(crate) enum Shortage {
     Nodes(usize),
     /// A quorum of a system with this many nodes.
     Quorum(usize),
+    /// A quorum with equal keys, where the replies have this many different keys.
+    Agreement(usize),
 }
 
 /// The senders of the replies, as a node set of a quorum system.
@@ -137,7 +139,7 @@ impl<T> Replies<T> {
 
     /// Tells the call's outage, if any, that the replies form a quorum of `system`.
     #[inline]
-    fn assess_outage(&self, system: &(impl QuorumSystem<Node = NodeId> + ?Sized)) {
+    pub(super) fn assess_outage(&self, system: &(impl QuorumSystem<Node = NodeId> + ?Sized)) {
         if let Some(outage) = &self.outage {
             outage.assess(system);
         }
@@ -251,7 +253,7 @@ impl<T> Replies<T> {
     ///
     /// With `f` Byzantine nodes, `f + 1` equal replies include one from a correct node, and `2f +
     /// 1` include a correct majority. Call this method on every run of the quorum function, so that
-    /// every key is checked.
+    /// every key is checked. For a `quorumcall` method, prefer [`matching`](crate::AggregateCall::matching).
     ///
     /// ```
     /// use gorums_runtime::quorum::Quorums;
@@ -343,6 +345,19 @@ impl<T> Replies<T> {
         let suffices = self.replied() >= nodes;
         self.shortage = (!suffices).then_some(Shortage::Nodes(nodes));
         suffices
+    }
+
+    /// Records that no quorum agrees on any of this many `keys`, or with `None`, that one does.
+    pub(super) fn set_disagreement(&mut self, keys: Option<usize>) {
+        self.shortage = keys.map(Shortage::Agreement);
+    }
+
+    /// Removes and returns the replies of the nodes that are `selected`. The method must be unary.
+    pub(super) fn take_from(&mut self, selected: impl Fn(NodeId) -> bool) -> Self {
+        let mut taken = std::mem::take(self);
+        taken.senders = None;
+        self.extend(taken.replies.extract_if(.., |(node, _)| !selected(*node)));
+        taken
     }
 
     /// Returns the requirement that the last quorum check did not meet.

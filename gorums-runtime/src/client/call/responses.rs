@@ -81,7 +81,8 @@ enum ResponsesState<M: Method> {
 /// A started call whose responses are yielded one by one.
 pub(super) struct RunningResponses<R> {
     pub(super) fan_out: FanOut<R>,
-    streams_replies: bool,
+    /// The size of a reply, if nodes may reply more than once.
+    streamed_bytes: Option<fn(&R) -> usize>,
     /// Whether a node failed because of the deadline.
     late: bool,
     /// Whether the responses decide the call, instead of being its rest.
@@ -152,11 +153,11 @@ impl<M: Method> Responses<M> {
     }
 }
 
-impl<R: Message + Default + 'static> RunningResponses<R> {
-    pub(super) fn new<M: Method<Reply = R>>(fan_out: FanOut<R>) -> Self {
+impl<R: Send + 'static> RunningResponses<R> {
+    pub(super) fn new(fan_out: FanOut<R>, streamed_bytes: Option<fn(&R) -> usize>) -> Self {
         Self {
             fan_out,
-            streams_replies: M::DESCRIPTOR.streams_replies(),
+            streamed_bytes,
             late: false,
             is_undecided: false,
             budget: PollBudget::default(),
@@ -171,7 +172,10 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
     fn start<M: Method<Reply = R>>(
         call: CallArgs<M::Request>,
         scope: CallScope,
-    ) -> Result<Self, Vec<NodeError>> {
+    ) -> Result<Self, Vec<NodeError>>
+    where
+        R: Message + Default,
+    {
         let CallArgs {
             configuration,
             request,
@@ -188,7 +192,8 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
             let error = |node: &Node| node.info().error(Status::internal(panic.to_string()));
             return Err(fan_out.nodes().iter().map(error).collect());
         }
-        let mut running = Self::new::<M>(fan_out);
+        let is_streamed = M::DESCRIPTOR.streams_replies();
+        let mut running = Self::new(fan_out, is_streamed.then_some(R::encoded_len));
         running.is_undecided = true;
         Ok(running)
     }
@@ -217,10 +222,10 @@ impl<R: Message + Default + 'static> RunningResponses<R> {
             let Some(outcome) = arrived.transpose() else {
                 continue;
             };
-            if self.streams_replies
+            if let Some(size) = self.streamed_bytes
                 && let Ok(reply) = &outcome
             {
-                self.budget.consume(reply.encoded_len());
+                self.budget.consume(size(reply));
             }
             // Servers enforce the deadline too, so their errors may arrive before the timer fires.
             let late = |error: &NodeError| error.code() == Code::DeadlineExceeded;

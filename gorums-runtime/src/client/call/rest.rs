@@ -6,7 +6,6 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
 use futures::{FutureExt, Stream};
-use prost::Message;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tonic::Status;
@@ -15,17 +14,17 @@ use super::responses::{Response, RunningResponses};
 use crate::client::fan_out::NodeState;
 use crate::client::nested::{BlockingCall, Waiter};
 use crate::client::node_state::NodeError;
-use crate::rpc::{Deadline, DeadlineTimer};
+use crate::rpc::{Deadline, DeadlineTimer, NodeId};
 use crate::util::{debug_fields, delayable};
 
 /// A stream of the remaining responses to a decided quorum call. Created by
 /// [`QuorumCall::with_rest`](crate::QuorumCall::with_rest).
 ///
-/// It yields the errors that occurred before the decision, and then the reply or error of each
+/// It yields the errors that occurred before the decision, the replies that `matching` has left out, and then the reply or error of each
 /// straggler as it arrives. Skipped nodes do not appear. Neither do those that a thrifty call did
 /// not contact, or whose probe was still unanswered at the decision.
 ///
-/// The stragglers keep the call's deadline, retries and interceptors, but are no longer cancelled
+/// The stragglers keep the call's deadline, retries, verification and interceptors, but are no longer cancelled
 /// with a parent call. They run in a background task, which pauses only while streamed replies are
 /// unread. A node that has not replied within [`max_lag`](crate::ManagerBuilder::max_lag) of the
 /// decision is cancelled, and appears with that error. Set `max_lag` or a timeout, because the
@@ -40,17 +39,18 @@ use crate::util::{debug_fields, delayable};
 ///
 /// A handler that has blocked its stream for a second must [release](crate::Context::release) it before it
 /// polls the rest, even briefly. Its request to its own process would otherwise fail as a deadlock.
-pub struct Rest<R: Message + Default + 'static> {
+pub struct Rest<R: Send + 'static> {
     /// The responses that had arrived by the decision.
     ready: VecDeque<Response<R>>,
     responses: mpsc::Receiver<Response<R>>,
     waiter: Waiter,
 }
 
-impl<R: Message + Default + 'static> Rest<R> {
+impl<R: Send + 'static> Rest<R> {
     /// Moves the stragglers of a call that was just decided to a task.
     pub(super) fn new(
         errors: Vec<NodeError>,
+        unused: Vec<(NodeId, R)>,
         stragglers: RunningResponses<R>,
         cancel_rest: bool,
     ) -> Self {
@@ -70,6 +70,7 @@ impl<R: Message + Default + 'static> Rest<R> {
             cancel_rest,
         };
         let mut ready: VecDeque<_> = errors.into_iter().map(failure).collect();
+        ready.extend(unused.into_iter().map(|(node, reply)| (node, Ok(reply))));
         let mut cx = Context::from_waker(Waker::noop());
         BlockingCall::suspend(|| {
             while let Poll::Ready(Some(responses)) = task.poll_responses(&mut cx) {
@@ -89,9 +90,9 @@ impl<R: Message + Default + 'static> Rest<R> {
 }
 
 // No field is structurally pinned.
-impl<R: Message + Default + 'static> Unpin for Rest<R> {}
+impl<R: Send + 'static> Unpin for Rest<R> {}
 
-impl<R: Message + Default + 'static> Stream for Rest<R> {
+impl<R: Send + 'static> Stream for Rest<R> {
     type Item = Response<R>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
@@ -105,14 +106,14 @@ impl<R: Message + Default + 'static> Stream for Rest<R> {
     }
 }
 
-impl<R: Message + Default + 'static> Drop for Rest<R> {
+impl<R: Send + 'static> Drop for Rest<R> {
     fn drop(&mut self) {
         // Tells the task to detach or cancel the stragglers.
         self.responses.close();
     }
 }
 
-debug_fields!([R: Message + Default + 'static] Rest<R>, |it| {
+debug_fields!([R: Send + 'static] Rest<R>, |it| {
     unread: it.ready.len() + it.responses.len(),
 });
 
@@ -121,7 +122,7 @@ fn failure<R>(error: NodeError) -> Response<R> {
 }
 
 /// The task that drives the stragglers of a [`Rest`].
-struct RestTask<R: Message + Default + 'static> {
+struct RestTask<R: Send + 'static> {
     stragglers: RunningResponses<R>,
     sender: mpsc::Sender<Response<R>>,
     decided_at: Instant,
@@ -129,7 +130,7 @@ struct RestTask<R: Message + Default + 'static> {
     cancel_rest: bool,
 }
 
-impl<R: Message + Default + 'static> RestTask<R> {
+impl<R: Send + 'static> RestTask<R> {
     async fn run(mut self: Box<Self>) {
         let sender = self.sender.clone();
         let forward = async {
@@ -164,7 +165,7 @@ impl<R: Message + Default + 'static> RestTask<R> {
     }
 }
 
-impl<R: Message + Default + 'static> Drop for RestTask<R> {
+impl<R: Send + 'static> Drop for RestTask<R> {
     fn drop(&mut self) {
         let fan_out = &mut self.stragglers.fan_out;
         if !self.sender.is_closed() {

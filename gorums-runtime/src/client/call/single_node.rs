@@ -7,7 +7,6 @@ use std::task::{Context, Poll, ready};
 use futures::future::{self, BoxFuture, Either, Ready};
 use futures::stream::BoxStream;
 use futures::{FutureExt, Stream, StreamExt};
-use prost::Message;
 use tonic::Status;
 
 use super::not_a_future::not_a_future;
@@ -72,7 +71,7 @@ impl<M: Method> NodeCall<M> {
         }
     }
 
-    option_methods!(options);
+    option_methods!(method options);
 
     /// Starts the call in a background task and returns a handle to its reply.
     ///
@@ -161,7 +160,7 @@ impl<M: Method> NodeCall<M> {
 }
 
 /// Polls a call to one node for its outcome, and reports it.
-fn poll_outcome<R: Message + Default + 'static>(
+fn poll_outcome<R: Send + 'static>(
     fan_out: &mut FanOut<R>,
     cx: &mut Context<'_>,
 ) -> Poll<Result<R, NodeError>> {

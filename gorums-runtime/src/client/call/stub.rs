@@ -72,6 +72,10 @@ impl<Q> Caller<Q> {
         nodes.map(|node| NodeCaller::new(node).with_options(self.options.clone()))
     }
 
+    pub(crate) fn options(&self) -> &CallOptions {
+        &self.options
+    }
+
     pub(crate) fn shared_spec(&self) -> Arc<Q> {
         Arc::clone(&self.spec)
     }

@@ -28,7 +28,8 @@ impl Encoded {
         match node.transport() {
             Transport::NodeStream => {
                 let header = MessageHeader::for_request(id, envelope);
-                Self::NodeStream(id, header.encode_request(request, options.max_message_size))
+                let limit = options.max_message_size.for_requests(envelope.method);
+                Self::NodeStream(id, header.encode_request(request, limit))
             }
             Transport::Grpc => Self::Grpc(EncodedRequest::new(envelope, request, options)),
         }

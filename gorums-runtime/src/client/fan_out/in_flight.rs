@@ -62,14 +62,22 @@ enum Source {
 
 /// The next thing that the owner of the requests must handle. Nodes are given by their index.
 pub(super) enum Step {
-    /// A reply with its sampled latency. The owner must accept or reject it.
-    Reply(usize, Reply, Option<Duration>),
+    /// The owner must [count](InFlight::count_once) and accept the reply, or reject it.
+    Reply(usize, Reply, Arrival),
     EndOfStream(usize),
     Failed(usize, NodeError),
     /// The owner must contact these nodes.
     Contact(Vec<usize>),
     /// No request is pending.
     Done,
+}
+
+/// The circumstances of a reply.
+#[derive(Clone, Copy)]
+pub(super) struct Arrival {
+    /// The latency, if it was sampled.
+    pub(super) latency: Option<Duration>,
+    pub(super) server: Option<ServerId>,
 }
 
 impl InFlight {
@@ -119,6 +127,11 @@ impl InFlight {
     #[inline]
     pub(super) fn target(&self) -> &Target {
         &self.target
+    }
+
+    #[inline]
+    pub(super) fn envelope(&self) -> &Envelope {
+        &self.envelope
     }
 
     #[inline]
@@ -330,8 +343,8 @@ impl InFlight {
                 reply,
                 latency,
                 server,
-            } => match self.check(index, &reply, server) {
-                Ok(()) => Step::Reply(index, reply, latency),
+            } => match self.check_size(index, &reply) {
+                Ok(()) => Step::Reply(index, reply, Arrival { latency, server }),
                 Err(status) => Step::Failed(index, self.reject(index, status)),
             },
             Event::End => {
@@ -344,23 +357,18 @@ impl InFlight {
         })
     }
 
-    /// Checks the size and the server of a reply.
     #[inline]
-    fn check(
-        &mut self,
-        index: usize,
-        reply: &Reply,
-        server: Option<ServerId>,
-    ) -> Result<(), Status> {
+    fn check_size(&self, index: usize, reply: &Reply) -> Result<(), Status> {
         // Plain gRPC checks the size while it reads.
         if let Source::NodeStreams(channel) = &self.source {
             if self.envelope.method.streams_replies() {
                 channel.release(index, reply.len());
             }
             let limit = self.node(index).message_options().max_message_size;
+            let limit = limit.for_replies(self.envelope.method);
             limit.check("reply", reply.len())?;
         }
-        self.count_once(index, server)
+        Ok(())
     }
 
     /// Returns an error if `server` has already answered for another node.
@@ -368,7 +376,11 @@ impl InFlight {
     /// Each response identifies its server, so the check holds even if nodes reconnect, move or are
     /// removed during the call.
     #[inline]
-    fn count_once(&mut self, index: usize, server: Option<ServerId>) -> Result<(), Status> {
+    pub(super) fn count_once(
+        &mut self,
+        index: usize,
+        server: Option<ServerId>,
+    ) -> Result<(), Status> {
         let Some(server) = server else {
             return Ok(());
         };
@@ -383,6 +395,19 @@ impl InFlight {
             }
         }
         Ok(())
+    }
+
+    /// Like [`count_once`](Self::count_once), for a reply that the user's code has accepted as this node's. An error that the
+    /// server has sent for another node does not exclude it.
+    pub(super) fn count_verified(
+        &mut self,
+        index: usize,
+        server: Option<ServerId>,
+    ) -> Result<(), Status> {
+        let states = self.state.nodes();
+        (self.servers)
+            .retain(|(seen, at)| Some(*seen) != server || states[*at] != NodeState::Failed);
+        self.count_once(index, server)
     }
 
     /// Records a failed attempt. Returns the node's error, unless it will be retried.
@@ -472,6 +497,23 @@ impl InFlight {
         self.release(index);
     }
 
+    /// Keeps a node pending while a user's future runs for it.
+    pub(super) fn run_local(&mut self, index: usize) {
+        self.state.run_local(index, self.target.nodes());
+        self.release(index);
+    }
+
+    /// Accepts the result of a node's steps. Their calls have already updated its health.
+    pub(super) fn accept_result(&mut self, index: usize) {
+        self.state.reply(index, self.target.nodes(), false);
+    }
+
+    /// Records a reply whose verification was cut short.
+    pub(super) fn record_unchecked(&self, index: usize, latency: Option<Duration>) {
+        let info = self.node(index).info();
+        info.record_reply(self.attempt(index), latency, Scrutiny::Unchecked);
+    }
+
     /// Fails a node because of its reply, and cancels its reply stream if it has one.
     #[cold]
     pub(super) fn reject(&mut self, index: usize, status: Status) -> NodeError {
@@ -483,7 +525,7 @@ impl InFlight {
     }
 
     /// Ends a pending node with `status`, which must already be recorded if the node is at fault.
-    fn fail(&mut self, index: usize, status: Status) -> NodeError {
+    pub(super) fn fail(&mut self, index: usize, status: Status) -> NodeError {
         let status = self.state.fail(index, status);
         self.release(index);
         self.node(index).info().error(status)
@@ -519,7 +561,7 @@ impl InFlight {
             if selected(state) {
                 let mut status = status.cloned().unwrap_or_else(|| self.timeout(index));
                 // A node that has answered is not at fault, but the caller still needs an outcome.
-                if !state.is_in_flight() || self.cancel(index) {
+                if state != NodeState::Local && (!state.is_in_flight() || self.cancel(index)) {
                     let info = self.node(index).info();
                     status = info.fail_attempt(self.attempt(index), status);
                 }
@@ -533,6 +575,9 @@ impl InFlight {
     fn timeout(&self, index: usize) -> Status {
         let (node, sent_at) = (self.node(index), self.state.sent_at(index));
         match self.source {
+            _ if self.state.nodes()[index] == NodeState::Local => Status::deadline_exceeded(
+                "the future of `each` or `verify` did not finish before the deadline",
+            ),
             Source::Grpc(_) => node.channels().deadline_status(),
             _ => node.stream().deadline_status(self.number(index), sent_at),
         }

@@ -4,6 +4,7 @@ mod attempts;
 mod encoded;
 mod grpc;
 mod in_flight;
+mod local;
 mod observer;
 mod scope;
 mod selection;
@@ -12,11 +13,11 @@ mod target;
 mod waiting;
 
 pub(crate) use encoded::Encoded;
+pub(crate) use local::UserFuture;
 pub(crate) use scope::{CallKind, CallScope, Rejection};
 pub(crate) use state::{INLINE_NODES, NodeState};
 pub(crate) use target::{PerNode, Recipients, Target};
 
-use std::marker::PhantomData;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -25,14 +26,16 @@ use prost::Message;
 use tokio::time::Instant;
 use tonic::Status;
 
-use self::in_flight::{InFlight, Step};
+use self::in_flight::{Arrival, InFlight, Step};
+use self::local::{LocalFutures, Stage};
+use crate::client::configuration::Configuration;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, DEFAULT_REPLY_LIMIT};
 use crate::client::stream::Reply;
-use crate::rpc::{AnyMessage, Envelope, Method, NodeId, decode};
+use crate::rpc::{AnyMessage, Envelope, Method, MethodDescriptor, NodeId, decode};
 use crate::util::Tasks;
-use crate::wire::Capacity;
+use crate::wire::{Capacity, Payload};
 
 /// The requests of one call, and their responses in arrival order.
 ///
@@ -40,7 +43,9 @@ use crate::wire::Capacity;
 pub(crate) struct FanOut<R> {
     requests: InFlight,
     pub(crate) scope: CallScope,
-    reply: PhantomData<fn() -> R>,
+    decode: fn(Payload<'_>) -> Result<R, Status>,
+    /// `None` unless the call has steps or verifies its replies.
+    local: Option<Box<LocalFutures<R>>>,
 }
 
 /// A response from a node: a reply, an error, or `None` at the end of its reply stream.
@@ -65,6 +70,7 @@ impl<R: Message + Default + 'static> FanOut<R> {
     ) -> Self {
         let (deadline, now) = (scope.deadline, scope.started_at);
         let retry = options.retry_for(&M::DESCRIPTOR);
+        let local = (options.verifier()).map(|it| LocalFutures::new(Some(it), &target));
         let envelope = match target {
             Target::Configuration(_) => Envelope::new::<M>(options.metadata, deadline, now),
             Target::Node(_) => Envelope::with_timeout::<M>(options.metadata, deadline, now),
@@ -79,7 +85,8 @@ impl<R: Message + Default + 'static> FanOut<R> {
                 now,
             ),
             scope,
-            reply: PhantomData,
+            decode: |payload| decode(payload),
+            local,
         }
     }
 
@@ -93,19 +100,104 @@ impl<R: Message + Default + 'static> FanOut<R> {
     ) -> Vec<NodeId> {
         self.requests.contact(request, per_node, nodes)
     }
+}
+
+impl<R: Send + 'static> FanOut<R> {
+    /// Creates a fan-out that runs `steps`, one for each node, in place of requests.
+    pub(crate) fn with_steps(
+        method: &'static MethodDescriptor,
+        nodes: Configuration,
+        options: CallOptions,
+        scope: CallScope,
+        steps: Vec<UserFuture<R>>,
+    ) -> Self {
+        let target = Target::Configuration(nodes);
+        let mut local = LocalFutures::new(options.verifier(), &target);
+        let envelope = Envelope::unsent(method, scope.deadline);
+        let mut requests = InFlight::new(target, envelope, None, None, None, scope.started_at);
+        for (index, steps) in steps.into_iter().enumerate() {
+            requests.run_local(index);
+            local.start(index, requests.node(index), Stage::Steps, steps);
+        }
+        Self {
+            requests,
+            scope,
+            decode: |_| Err(Status::internal("the call has sent no request")),
+            local: Some(local),
+        }
+    }
 
     /// Polls for the next response, or for the nodes that a thrifty call must contact.
     pub(crate) fn poll_progress(&mut self, cx: &mut Context<'_>) -> Poll<Progress<R>> {
-        let (index, response) = match ready!(self.requests.poll_next(cx)) {
-            Step::Reply(index, reply, latency) => {
-                (index, self.receive(index, &reply, latency).map(Some))
+        let (index, response) = loop {
+            if self.local.is_some()
+                && let Poll::Ready((index, response)) = self.poll_local(cx)
+            {
+                break (index, response.map(Some));
             }
-            Step::EndOfStream(index) => (index, Ok(None)),
-            Step::Failed(index, error) => (index, Err(self.intercept_error(index, error))),
-            Step::Contact(nodes) => return Poll::Ready(Progress::Contact(nodes)),
-            Step::Done => return Poll::Ready(Progress::Done),
+            match ready!(self.requests.poll_next(cx)) {
+                Step::Reply(index, reply, arrival) => {
+                    if let Some(response) = self.receive(index, &reply, arrival) {
+                        break (index, response.map(Some));
+                    }
+                }
+                Step::EndOfStream(index) => break (index, Ok(None)),
+                Step::Failed(index, error) => {
+                    break (index, Err(self.intercept_error(index, error)));
+                }
+                Step::Contact(nodes) => return Poll::Ready(Progress::Contact(nodes)),
+                Step::Done => return Poll::Ready(Progress::Done),
+            }
         };
+        if let Some(local) = &mut self.local {
+            local.release(index);
+        }
         Poll::Ready(Progress::Response(self.requests.node(index).id(), response))
+    }
+
+    /// Polls the user's futures for the next node that they end.
+    #[cold]
+    fn poll_local(&mut self, cx: &mut Context<'_>) -> Poll<(usize, Result<R, NodeError>)> {
+        while let Some(local) = &mut self.local {
+            let (index, stage, result) = ready!(local.poll_next(cx));
+            let response = match (stage, result) {
+                (Stage::Steps, Ok(result)) if local.verifies() => {
+                    local.verify(
+                        index,
+                        self.requests.node(index),
+                        Stage::VerifyResult,
+                        result,
+                    );
+                    continue;
+                }
+                (Stage::Steps | Stage::VerifyResult, Ok(result)) => {
+                    let server = self
+                        .requests
+                        .node(index)
+                        .channels()
+                        .servers()
+                        .first()
+                        .copied();
+                    match self.requests.count_verified(index, server) {
+                        Ok(()) => {
+                            self.requests.accept_result(index);
+                            Ok(result)
+                        }
+                        Err(status) => Err(self.reject(index, status)),
+                    }
+                }
+                (Stage::VerifyReply(arrival), Ok(reply)) => {
+                    match self.requests.count_verified(index, arrival.server) {
+                        Ok(()) => self.accept(index, reply, arrival.latency),
+                        Err(status) => Err(self.reject(index, status)),
+                    }
+                }
+                (Stage::Steps, Err(status)) => Err(self.requests.fail(index, status)),
+                (_, Err(status)) => Err(self.reject(index, status)),
+            };
+            return Poll::Ready((index, response));
+        }
+        Poll::Pending
     }
 
     /// Polls for the next response of a call that has contacted all the nodes that it will.
@@ -119,25 +211,58 @@ impl<R: Message + Default + 'static> FanOut<R> {
         })
     }
 
-    /// Decodes a reply and passes it through the interceptors, which may modify or reject it.
+    /// Decodes a reply. Returns `None` if it must be verified first.
     #[inline]
     fn receive(
         &mut self,
         index: usize,
         reply: &Reply,
+        arrival: Arrival,
+    ) -> Option<Result<R, NodeError>> {
+        // A forged reply must not use up the count of its server.
+        let counted = match self.local {
+            Some(_) => Ok(()),
+            None => self.requests.count_once(index, arrival.server),
+        };
+        let reply = match counted.and_then(|()| (self.decode)(self.requests.payload(reply))) {
+            Ok(reply) => reply,
+            Err(status) => return Some(Err(self.reject(index, status))),
+        };
+        let Some(local) = &mut self.local else {
+            return Some(self.accept(index, reply, arrival.latency));
+        };
+        self.requests.run_local(index);
+        local.verify(
+            index,
+            self.requests.node(index),
+            Stage::VerifyReply(arrival),
+            reply,
+        );
+        None
+    }
+
+    /// Passes a valid reply through the interceptors, which may modify or reject it.
+    #[inline]
+    fn accept(
+        &mut self,
+        index: usize,
+        mut reply: R,
         latency: Option<Duration>,
     ) -> Result<R, NodeError> {
         let node = self.requests.node(index).id();
-        let mut reply = decode(self.requests.payload(reply)).map_err(|status| {
-            let error = self.requests.reject(index, status);
-            self.intercept_error(index, error)
-        })?;
         if let Err(rejection) = self.scope.observer.node(node, Ok(&mut reply)) {
             return Err(self.requests.reject(index, rejection));
         }
         self.requests.accept(index, latency);
         self.scope.record_reply();
         Ok(reply)
+    }
+
+    /// Fails a node because of an invalid reply.
+    #[cold]
+    fn reject(&mut self, index: usize, status: Status) -> NodeError {
+        let error = self.requests.reject(index, status);
+        self.intercept_error(index, error)
     }
 
     /// Passes a node's error through the interceptors, which may replace it.
@@ -165,7 +290,14 @@ impl<R: Message + Default + 'static> FanOut<R> {
         for error in &errors {
             self.scope.observer.failed(error);
         }
+        self.cancel_ended_futures();
         errors
+    }
+
+    fn cancel_ended_futures(&mut self) {
+        if let Some(local) = &mut self.local {
+            local.cancel_ended(|index| !self.requests.state().nodes()[index].is_pending());
+        }
     }
 
     /// Cancels all pending nodes. See [`cancel_if`](Self::cancel_if).
@@ -178,12 +310,74 @@ impl<R: Message + Default + 'static> FanOut<R> {
         let error = self.requests.cancel_if(NodeState::is_pending, status).pop();
         error.map(|error| self.intercept_error(0, error))
     }
+
+    /// Records the decision of a call whose remaining responses will still be read.
+    pub(crate) fn decide(&mut self, cancel_rest: bool) {
+        self.stop_contacting(cancel_rest);
+        self.scope.end_with_rest();
+    }
+
+    /// Ends the choice of nodes of a thrifty call, and detaches its probes.
+    pub(crate) fn stop_contacting(&mut self, cancel_rest: bool) {
+        self.requests.decide(!cancel_rest);
+        self.cancel_ended_futures();
+    }
+
+    /// Lets the pending requests continue in the background as stragglers. `decided_at` defaults to
+    /// the current time.
+    #[inline]
+    pub(crate) fn detach(&mut self, decided_at: Option<Instant>) {
+        self.requests.decide(true);
+        self.finish(true, decided_at);
+    }
+
+    /// Cancels the pending requests of a decided call.
+    pub(crate) fn cancel_rest(&mut self) {
+        self.requests.decide(false);
+        self.finish(false, None);
+    }
+
+    #[inline]
+    fn finish(&mut self, keeps_stragglers: bool, decided_at: Option<Instant>) {
+        self.requests.finish(keeps_stragglers, decided_at);
+        if let Some(local) = self.local.take() {
+            self.finish_local(*local, keeps_stragglers, decided_at);
+        }
+    }
+
+    #[cold]
+    fn finish_local(
+        &self,
+        local: LocalFutures<R>,
+        keeps_stragglers: bool,
+        decided_at: Option<Instant>,
+    ) {
+        for (index, stage, future) in local.into_unfinished() {
+            match stage {
+                Stage::Steps if keeps_stragglers => {
+                    local::detach(
+                        future,
+                        self.requests.node(index),
+                        self.scope.deadline,
+                        decided_at,
+                    );
+                }
+                Stage::VerifyReply(it) => self.requests.record_unchecked(index, it.latency),
+                Stage::Steps | Stage::VerifyResult => {}
+            }
+        }
+    }
 }
 
 impl<R> FanOut<R> {
     /// Streams `requests` to the only node, in place of [`contact`](Self::contact).
     pub(crate) fn upload(&mut self, requests: BoxStream<'static, AnyMessage>) {
         self.requests.upload(requests);
+    }
+
+    /// Returns the full name of the call's method.
+    pub(crate) fn method_name(&self) -> &'static str {
+        self.requests.envelope().method.full_name()
     }
 
     pub(crate) fn nodes(&self) -> &[Node] {
@@ -232,25 +426,5 @@ impl<R> FanOut<R> {
         let is_open = self.requests.state().nodes()[index].is_in_flight();
         let error = is_open.then(|| self.requests.reject(index, status));
         error.inspect(|error| self.scope.observer.failed(error))
-    }
-
-    /// Records the decision of a call whose remaining responses will still be read.
-    pub(crate) fn decide(&mut self, cancel_rest: bool) {
-        self.requests.decide(!cancel_rest);
-        self.scope.end_with_rest();
-    }
-
-    /// Lets the pending requests continue in the background as stragglers. `decided_at` defaults to
-    /// the current time.
-    #[inline]
-    pub(crate) fn detach(&mut self, decided_at: Option<Instant>) {
-        self.requests.decide(true);
-        self.requests.finish(true, decided_at);
-    }
-
-    /// Cancels the pending requests of a decided call.
-    pub(crate) fn cancel_rest(&mut self) {
-        self.requests.decide(false);
-        self.requests.finish(false, None);
     }
 }

@@ -108,6 +108,17 @@ impl CallScope {
         Ok(())
     }
 
+    /// Checks whether a user's steps may start. Interceptors and admission control apply to the calls of those steps.
+    pub(crate) fn admit_steps(
+        &mut self,
+        kind: CallKind<'_>,
+        options: &CallOptions,
+    ) -> Result<(), Rejection> {
+        let tasks = kind.configuration().map(Configuration::tasks);
+        let checked = tasks.map_or(Ok(()), |tasks| self.check_in_time(tasks, options));
+        checked.inspect_err(|rejection| self.reject(kind, rejection))
+    }
+
     /// Returns whether admission control has queued the call.
     #[inline]
     pub(crate) fn is_waiting(&self) -> bool {
@@ -189,15 +200,7 @@ impl CallScope {
             // A detached one-way call outlives its parent, and reports its failures on each node.
             CallKind::Multicast(_) | CallKind::Unicast(_) => return Ok(()),
         };
-        if tasks.is_closed() {
-            return Err(Rejection::Closed);
-        }
-        if self.deadline.had_passed(self.started_at) {
-            return Err(Rejection::DeadlineExceeded);
-        }
-        if options.is_parent_cancelled() {
-            return Err(Rejection::ParentCancelled);
-        }
+        self.check_in_time(tasks, options)?;
         if matches!(kind, CallKind::Quorum(_))
             && options.thrifty.is_some()
             && !method.is_idempotent()
@@ -208,6 +211,21 @@ impl CallScope {
             Some(admission) => self.acquire_permit(admission, method, kind, options, tasks),
             None => Ok(()),
         }
+    }
+
+    /// Checks that the call has not ended before its start.
+    #[inline]
+    fn check_in_time(&self, tasks: &Tasks, options: &CallOptions) -> Result<(), Rejection> {
+        if tasks.is_closed() {
+            return Err(Rejection::Closed);
+        }
+        if self.deadline.had_passed(self.started_at) {
+            return Err(Rejection::DeadlineExceeded);
+        }
+        if options.is_parent_cancelled() {
+            return Err(Rejection::ParentCancelled);
+        }
+        Ok(())
     }
 
     fn acquire_permit(

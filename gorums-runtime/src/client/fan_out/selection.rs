@@ -366,9 +366,9 @@ impl Selection {
             NodeState::Answered | NodeState::Streaming => Some(cost::REPLIED),
             NodeState::NotContacted => Some(view.contact_cost(index, self.rank(view, index))),
             NodeState::Late if !abandons(index) => Some(cost::AWAITED),
-            NodeState::InFlight | NodeState::BackingOff { is_replaced: false } => {
-                Some(cost::AWAITED)
-            }
+            NodeState::InFlight
+            | NodeState::Local
+            | NodeState::BackingOff { is_replaced: false } => Some(cost::AWAITED),
             NodeState::Late | NodeState::Probing | NodeState::BackingOff { is_replaced: true } => {
                 Some(cost::ABANDONED)
             }
@@ -413,7 +413,10 @@ impl Selection {
 fn is_awaited(state: NodeState) -> bool {
     matches!(
         state,
-        NodeState::InFlight | NodeState::Streaming | NodeState::BackingOff { is_replaced: false }
+        NodeState::InFlight
+            | NodeState::Streaming
+            | NodeState::Local
+            | NodeState::BackingOff { is_replaced: false }
     )
 }
 

@@ -9,7 +9,8 @@
 //!                      └───────── BackingOff ──────────────┘
 //! ```
 //!
-//! A unary reply leads straight to `Answered`. At the decision, an unanswered probe becomes `Detached`.
+//! A unary reply leads straight to `Answered`, or to `Local` while it is verified. The nodes of `each` start in `Local`,
+//! which ends in `Answered` or `Failed`. At the decision, an unanswered probe becomes `Detached`.
 
 use smallvec::SmallVec;
 use tokio::time::Instant;
@@ -37,6 +38,8 @@ pub(crate) enum NodeState {
     Probing,
     /// In flight, with at least one streamed reply.
     Streaming,
+    /// A user's future runs for the node: the steps of `each`, or the verification of its reply.
+    Local,
     /// An attempt has failed, and another is scheduled.
     BackingOff {
         /// Whether a thrifty call contacts a replacement in the meantime.
@@ -61,7 +64,7 @@ impl NodeState {
     /// Returns whether the node was contacted and may still reply.
     #[inline]
     pub(crate) fn is_pending(self) -> bool {
-        self.is_in_flight() || matches!(self, Self::BackingOff { .. })
+        self.is_in_flight() || matches!(self, Self::BackingOff { .. } | Self::Local)
     }
 
     /// Returns whether the node was contacted, and has neither replied nor failed.
@@ -194,11 +197,19 @@ impl CallState {
         }
     }
 
+    /// Records that a user's future runs for the node, after its reply if it has a request in flight.
+    pub(super) fn run_local(&mut self, index: usize, nodes: &[Node]) {
+        if let Some(policy) = &self.policy {
+            policy.first_reply(index, &self.nodes, nodes);
+        }
+        self.set(index, NodeState::Local);
+    }
+
     /// Records an accepted reply. More may follow if it `is_streamed`.
     #[inline]
     pub(super) fn reply(&mut self, index: usize, nodes: &[Node], is_streamed: bool) {
         if let Some(policy) = &self.policy
-            && self.nodes[index] != NodeState::Streaming
+            && !matches!(self.nodes[index], NodeState::Streaming | NodeState::Local)
         {
             policy.first_reply(index, &self.nodes, nodes);
         }

@@ -233,6 +233,11 @@ pub(crate) async fn upload(
     let head = RequestHead::new(envelope, Arc::clone(options));
     let (mut client, request, path) = head.open(channel, requests).await?;
     let reply = client.client_streaming(request, path, AnyCodec).await;
-    let reply = reply.map_err(|status| options.max_message_size.explain(status, "message"))?;
+    // tonic at the server reports an oversized request in the same words.
+    let kind = match envelope.method.max_reply_bytes() {
+        Some(_) => "reply",
+        None => "message",
+    };
+    let reply = reply.map_err(|status| head.max_message_size().explain(status, kind))?;
     Ok(reply.into_inner())
 }

@@ -10,12 +10,18 @@ use tonic::Status;
 use tonic::codec::CompressionEncoding;
 
 use crate::client::options::MessageOptions;
+use crate::rpc::MethodDescriptor;
 use crate::wire::{Algorithm, PREFIX_BYTES, encode_prefix};
 
 /// Encodes a message with its prefix. Compresses it if `options` ask for that and it gets smaller.
-pub(super) fn frame(message: &impl Message, options: &MessageOptions) -> Result<Bytes, Status> {
+pub(super) fn frame(
+    method: &MethodDescriptor,
+    message: &impl Message,
+    options: &MessageOptions,
+) -> Result<Bytes, Status> {
     let len = message.encoded_len();
-    options.max_message_size.check("request", len)?;
+    let limit = options.max_message_size.for_requests(method);
+    limit.check("request", len)?;
     let mut frame = BytesMut::with_capacity(PREFIX_BYTES + len);
     frame.put_slice(&encode_prefix(false, len));
     message.encode_raw(&mut frame);

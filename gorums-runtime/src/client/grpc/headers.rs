@@ -14,7 +14,7 @@ use tonic::{Request, Status};
 use crate::client::options::{GROUP, MessageOptions};
 use crate::net::channel::{Channels, send};
 use crate::rpc::status::{check_headers, unavailable};
-use crate::rpc::{Deadline, Envelope, MessageSize, ServerId};
+use crate::rpc::{Deadline, Envelope, MessageSize, MethodDescriptor, ServerId};
 use crate::wire::FAILURES;
 
 pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
@@ -30,6 +30,7 @@ const NOT_IN_REQUESTS: [HeaderName; 3] = [
 /// The path and headers of a call's requests, made once for all nodes.
 #[derive(Debug)]
 pub(crate) struct RequestHead {
+    method: &'static MethodDescriptor,
     path: PathAndQuery,
     headers: HeaderMap,
     deadline: Deadline,
@@ -59,6 +60,7 @@ impl RequestHead {
             insert(&mut headers, ACCEPT_ENCODING, &(accepted + "identity"));
         }
         Self {
+            method: envelope.method,
             path: PathAndQuery::from_static(envelope.method.path()),
             headers,
             deadline: envelope.deadline,
@@ -95,7 +97,7 @@ impl RequestHead {
 
     /// Returns the size limit for replies.
     pub(super) fn max_message_size(&self) -> MessageSize {
-        self.options.max_message_size
+        self.options.max_message_size.for_replies(self.method)
     }
 
     /// Creates a request with `body`. The connection adds the origin.
@@ -142,10 +144,10 @@ impl RequestHead {
 
     /// Returns a tonic client for `service`, with the manager's size limit and compression.
     pub(super) fn client<S>(&self, service: S) -> Grpc<S> {
-        let max_bytes = self.options.max_message_size.max_bytes();
+        let requests = self.options.max_message_size.for_requests(self.method);
         let mut client = Grpc::new(service)
-            .max_decoding_message_size(max_bytes)
-            .max_encoding_message_size(max_bytes);
+            .max_decoding_message_size(self.max_message_size().max_bytes())
+            .max_encoding_message_size(requests.max_bytes());
         if let Some(encoding) = self.options.send_compressed {
             // This only announces the encoding, because the frame is already compressed.
             client = client.send_compressed(encoding);

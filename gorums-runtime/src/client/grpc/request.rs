@@ -72,7 +72,9 @@ impl EncodedRequest {
             head.request_failures();
         }
         Self {
-            frame: head.check().and_then(|()| frame(message, options)),
+            frame: head
+                .check()
+                .and_then(|()| frame(envelope.method, message, options)),
             head: Arc::new(head),
         }
     }

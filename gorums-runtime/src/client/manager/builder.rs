@@ -193,7 +193,8 @@ impl ManagerBuilder {
     /// Rejects a node that announces a different id than the configured one, as happens when its
     /// address is reassigned. Calls fail with `FailedPrecondition`, and the message names both ids.
     ///
-    /// Only members of a [`System`](crate::System) announce an id; other servers pass the check.
+    /// Only members of a [`System`](crate::System) announce an id. With TLS, a certificate that has the
+    /// name `gorums://node/<id>` must have the node's id too, or the connection fails. Other servers pass the check.
     /// Systems always enable it.
     pub fn check_node_ids(mut self) -> Self {
         self.connection.check_node_ids = true;
@@ -527,7 +528,8 @@ impl ManagerBuilder {
     /// the host in the node's address, or for the credentials'
     /// [`server_name`](crate::CredentialsBuilder::server_name). If the credentials include a
     /// certificate, the manager presents it as its client certificate. [`RotatingCredentials`] can
-    /// be replaced at run time.
+    /// be replaced at run time. With [node keys](crate::CredentialsBuilder::node_keys), each node must instead prove
+    /// the key that is listed for its id.
     ///
     /// If TLS fails, calls on the node fail with `Unavailable` and a [`TlsError`](crate::errors::TlsError), and so does
     /// [`connect`](Self::connect).

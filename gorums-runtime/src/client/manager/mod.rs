@@ -7,6 +7,7 @@ mod shutdown;
 
 pub use builder::ManagerBuilder;
 pub use error::ManagerError;
+pub(crate) use pool::Addresses;
 pub use shutdown::ShutdownError;
 
 use std::collections::HashSet;
@@ -149,7 +150,31 @@ impl Manager {
         &self,
         nodes: impl IntoIterator<Item = (NodeId, A)>,
     ) -> Result<(), ManagerError> {
-        self.change_to(nodes).map(drop)
+        self.change_to(nodes, Addresses::Trusted).map(drop)
+    }
+
+    /// Like [`set_nodes`](Self::set_nodes), for addresses that faulty nodes may have chosen, such as those of a committee.
+    ///
+    /// A node whose address is malformed, too long or a `unix:` path is never dialled, and its calls fail with `Unavailable`.
+    /// Nodes may share an address, because the manager cannot tell which of them has copied it. Let each node prove its id,
+    /// with `CredentialsBuilder::node_keys` or with TLS and [`check_node_ids`](ManagerBuilder::check_node_ids): the copier
+    /// is then down too.
+    ///
+    /// An address can still lead to any host that this process reaches. Filter those in a
+    /// [connector](ManagerBuilder::connector).
+    ///
+    /// # Errors
+    ///
+    /// Fails, without changing anything, if an id is 0 or occurs twice, or the manager is closed.
+    ///
+    /// # Panics
+    ///
+    /// Panics if called outside a tokio runtime.
+    pub fn set_untrusted_nodes<A: AsRef<str>>(
+        &self,
+        nodes: impl IntoIterator<Item = (NodeId, A)>,
+    ) -> Result<(), ManagerError> {
+        self.change_to(nodes, Addresses::Untrusted).map(drop)
     }
 
     /// Checks that [`set_nodes`](Self::set_nodes) would accept `nodes`. Use it to validate a
@@ -171,9 +196,10 @@ impl Manager {
     pub(crate) fn change_to<A: AsRef<str>>(
         &self,
         nodes: impl IntoIterator<Item = (NodeId, A)>,
+        source: Addresses,
     ) -> Result<NodeChanges, ManagerError> {
         let nodes: Vec<_> = nodes.into_iter().collect();
-        self.pool.change_to(&nodes, &self.dialer)
+        self.pool.change_to(&nodes, source, &self.dialer)
     }
 
     /// Moves a node to a new `address` (`host:port`). It keeps its id and statistics, and stays in

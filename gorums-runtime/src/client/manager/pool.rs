@@ -33,13 +33,27 @@ pub(crate) struct NodeChanges {
     pub(crate) changed: Vec<Node>,
 }
 
+/// The source of a list of nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Addresses {
+    /// A wrong address is an error.
+    Trusted,
+    /// A wrong address affects only its node.
+    Untrusted,
+}
+
 /// Checks that a node at `address` can be added to `others`.
 fn check_addition<'a>(
     others: impl Iterator<Item = &'a Node>,
     address: &NodeAddress,
 ) -> Result<(), ManagerError> {
-    let others: Vec<_> = others.map(|other| other.info().address()).collect();
-    check_distinct(others.iter().map(|other| &**other).chain([address]))
+    // Untrusted nodes may share an address among themselves.
+    let others = others.map(|other| other.info().address());
+    let others: Vec<_> = others.collect();
+    let with_address = others.iter().find(|other| other.address == address.address);
+    let with_id = others.iter().find(|other| other.id == address.id);
+    let conflict = with_address.or(with_id).map(|other| &**other);
+    check_distinct(conflict.into_iter().chain([address]))
 }
 
 impl Pool {
@@ -83,7 +97,7 @@ impl Pool {
         dialer: &Dialer,
     ) -> Result<Node, ManagerError> {
         loop {
-            let destination = dialer.destination_in(&self.current(), id, address)?;
+            let destination = dialer.destination_in(&self.current(), node_address(id, address)?)?;
             let mut nodes = self.nodes.write();
             if destination.is_stale(&nodes) {
                 continue;
@@ -101,15 +115,24 @@ impl Pool {
     pub(super) fn change_to(
         &self,
         wanted: &[(NodeId, impl AsRef<str>)],
+        source: Addresses,
         dialer: &Dialer,
     ) -> Result<NodeChanges, ManagerError> {
+        let addresses = wanted.iter().map(|(id, address)| match source {
+            Addresses::Trusted => node_address(*id, address.as_ref()),
+            Addresses::Untrusted => check_id(NodeAddress::untrusted(*id, address.as_ref())),
+        });
+        let addresses: Vec<_> = addresses.collect::<Result<_, _>>()?;
+        match source {
+            Addresses::Trusted => check_distinct(&addresses)?,
+            Addresses::Untrusted => check_distinct_ids(&addresses)?,
+        }
         let (mut nodes, destinations) = loop {
             let snapshot = self.current();
-            let destinations = wanted
+            let destinations = addresses
                 .iter()
-                .map(|(id, address)| dialer.destination_in(&snapshot, *id, address.as_ref()))
+                .map(|address| dialer.destination_in(&snapshot, address.clone()))
                 .collect::<Result<Vec<_>, _>>()?;
-            check_distinct(destinations.iter().map(|it| &it.address))?;
             let nodes = self.nodes.write();
             if !destinations.iter().any(|it| it.is_stale(&nodes)) {
                 break (nodes, destinations);
@@ -242,7 +265,11 @@ impl Dialer {
         id: NodeId,
         address: &str,
     ) -> Result<Destination, ManagerError> {
-        let destination = self.destination_with(id, address, self.tasks.child())?;
+        self.new_destination(node_address(id, address)?)
+    }
+
+    fn new_destination(&self, address: NodeAddress) -> Result<Destination, ManagerError> {
+        let destination = self.destination_with(address, self.tasks.child())?;
         if self.tasks.is_closed() {
             Err(ManagerError::Closed {
                 node: destination.address.spec(),
@@ -258,34 +285,39 @@ impl Dialer {
         node: &Node,
         address: &str,
     ) -> Result<Destination, ManagerError> {
+        self.moved_destination(node, node_address(node.id(), address)?)
+    }
+
+    fn moved_destination(
+        &self,
+        node: &Node,
+        address: NodeAddress,
+    ) -> Result<Destination, ManagerError> {
         Ok(Destination {
             node: Some(node.clone()),
-            ..self.destination_with(node.id(), address, node.tasks().clone())?
+            ..self.destination_with(address, node.tasks().clone())?
         })
     }
 
-    /// Parses the `address` of a node that may already be among `nodes`. Fails if the manager is closed.
+    /// Returns the destination of a node that may already be among `nodes`. Fails if the manager is closed.
     fn destination_in(
         &self,
         nodes: &Configuration,
-        id: NodeId,
-        address: &str,
+        address: NodeAddress,
     ) -> Result<Destination, ManagerError> {
-        match nodes.node(id) {
-            Ok(node) if !self.tasks.is_closed() => self.destination_of(&node, address),
-            _ => self.destination(id, address),
+        match nodes.node(address.id) {
+            Ok(node) if !self.tasks.is_closed() => self.moved_destination(&node, address),
+            _ => self.new_destination(address),
         }
     }
 
     fn destination_with(
         &self,
-        id: NodeId,
-        address: &str,
+        address: NodeAddress,
         tasks: Tasks,
     ) -> Result<Destination, ManagerError> {
-        let address = node_address(id, address)?;
         let options = match &self.itself {
-            Some((itself, options)) if *itself == id => options,
+            Some((itself, options)) if *itself == address.id => options,
             _ => &self.connection,
         };
         match Endpoint::new(&address, options, tasks.clone()) {
@@ -371,12 +403,15 @@ impl Dialer {
 
 /// Validates a node's id and parses its address.
 pub(super) fn node_address(id: NodeId, address: &str) -> Result<NodeAddress, ManagerError> {
-    let address = NodeAddress {
+    check_id(NodeAddress {
         id,
         name: Arc::from(Address::trim(address)),
         address: parse(address)?,
-    };
-    match id.get() {
+    })
+}
+
+fn check_id(address: NodeAddress) -> Result<NodeAddress, ManagerError> {
+    match address.id.get() {
         0 => Err(ManagerError::ReservedId {
             node: address.spec(),
         }),
@@ -396,6 +431,17 @@ pub(super) fn check_distinct<'a>(
             return Err(ManagerError::DuplicateAddress { first, second });
         }
         if let Some(first) = by_id.insert(second.id, second.clone()) {
+            return Err(ManagerError::DuplicateId { first, second });
+        }
+    }
+    Ok(())
+}
+
+fn check_distinct_ids(addresses: &[NodeAddress]) -> Result<(), ManagerError> {
+    let mut by_id = HashMap::new();
+    for second in addresses {
+        if let Some(first) = by_id.insert(second.id, second) {
+            let (first, second) = (first.spec(), second.spec());
             return Err(ManagerError::DuplicateId { first, second });
         }
     }

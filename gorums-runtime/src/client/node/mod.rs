@@ -135,6 +135,14 @@ impl Node {
         }
     }
 
+    /// Returns a handle on the default lane for a user's steps, which may continue as a background task.
+    pub(crate) fn for_steps(&self) -> Self {
+        Self {
+            lane: None,
+            ..self.without_guard()
+        }
+    }
+
     /// Adds the manager's defaults to `options`, and returns the node bound to the call's lane.
     #[inline]
     pub(crate) fn prepare_call(self, method: &MethodDescriptor, options: &mut CallOptions) -> Self {
@@ -193,6 +201,7 @@ impl Node {
             Address::Name { .. } => self.lane().channels.last_address(),
             #[cfg(unix)]
             Address::Unix(_) => None,
+            Address::Unusable(_) => None,
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 
+use super::extras::{Extras, GraceLength, Verifier};
 use super::interceptor::{ClientInterceptor, ClientInterceptors};
 use super::message::MessageOptions;
 use super::retry::Retry;
@@ -59,6 +60,7 @@ pub struct CallOptions {
     pub(crate) interceptors: ClientInterceptors,
     /// Valid only for idempotent methods.
     pub(crate) thrifty: Option<Thrifty>,
+    extras: Option<Arc<Extras>>,
 }
 
 debug_fields!(CallOptions, |it| {
@@ -264,7 +266,34 @@ impl CallOptions {
             inherits: false,
             interceptors: base.interceptors.around(&self.interceptors),
             thrifty: self.thrifty.or(base.thrifty),
+            extras: base.extras,
         }
+    }
+
+    /// Returns the options of the node handles of an [`EachCall`](crate::calls::EachCall) that ends at `deadline`.
+    pub(crate) fn for_steps(&self, deadline: Deadline) -> Self {
+        let mut options = Self {
+            // The call itself follows its parent, and its stragglers must not.
+            is_independent: true,
+            extras: None,
+            ..self.clone()
+        };
+        options.extras_mut().deadline = Some(deadline);
+        options
+    }
+
+    pub(crate) fn extras_mut(&mut self) -> &mut Extras {
+        Arc::make_mut(self.extras.get_or_insert_default())
+    }
+
+    #[inline]
+    pub(crate) fn verifier<R: 'static>(&self) -> Option<Arc<Verifier<R>>> {
+        self.extras.as_ref()?.verifier()
+    }
+
+    #[inline]
+    pub(crate) fn grace(&self) -> Option<GraceLength> {
+        self.extras.as_ref()?.grace.clone()
     }
 
     /// Fills in the manager's defaults.
@@ -284,7 +313,9 @@ impl CallOptions {
     /// Returns the deadline of a call that starts at `now`.
     pub(crate) fn deadline(&self, now: Instant) -> Deadline {
         let Some(parent) = self.parent() else {
-            return Deadline::since(now, self.timeout);
+            let own = Deadline::since(now, self.timeout);
+            let inherited = self.extras.as_ref().and_then(|it| it.deadline);
+            return inherited.map_or(own, |it| own.or_earlier(it));
         };
         let timeout = self.timeout.or_else(|| parent.default_timeout());
         Deadline::since(now, timeout).or_earlier(parent.deadline())
@@ -318,91 +349,3 @@ impl CallOptions {
         }
     }
 }
-
-/// Defines the option setters of a call builder. `$options` is the path of its `CallOptions` field.
-macro_rules! option_methods {
-    (decided $($options:tt)+) => {
-        option_methods!($($options)+);
-
-        /// Cancels the remaining requests once the call is decided. See
-        /// [`CallOptions::cancel_rest`](crate::CallOptions::cancel_rest).
-        pub fn cancel_rest(mut self) -> Self {
-            self.$($options)+ = self.$($options)+.cancel_rest();
-            self
-        }
-
-        /// Runs the quorum function after each failure too, even before the first reply. See
-        /// [`CallOptions::observe_failures`](crate::CallOptions::observe_failures).
-        pub fn observe_failures(mut self) -> Self {
-            self.$($options)+ = self.$($options)+.observe_failures();
-            self
-        }
-
-        /// Contacts a single quorum first, and other nodes only on failure or delay; see
-        /// [`Thrifty`](crate::Thrifty).
-        ///
-        /// It compiles only for methods with `option idempotency_level = NO_SIDE_EFFECTS` or `IDEMPOTENT` in their proto.
-        pub fn with_thrifty(self, thrifty: &crate::Thrifty) -> Self
-        where
-            M: crate::rpc::Idempotent,
-        {
-            self.thrifty(thrifty)
-        }
-
-        /// Like `with_thrifty`, but checks idempotency at run time.
-        #[doc(hidden)]
-        pub fn thrifty(mut self, thrifty: &crate::Thrifty) -> Self {
-            self.$($options)+ = self.$($options)+.with_thrifty(thrifty);
-            self
-        }
-    };
-    ($($options:tt)+) => {
-        /// Fails the call with `DeadlineExceeded` if it has not ended `timeout` after its start.
-        /// See [`CallOptions::with_timeout`](crate::CallOptions::with_timeout).
-        pub fn with_timeout(mut self, timeout: std::time::Duration) -> Self {
-            self.$($options)+ = self.$($options)+.with_timeout(timeout);
-            self
-        }
-
-        /// Adds `metadata` to the request. Its entries replace the handle's entries with the same
-        /// key.
-        pub fn with_metadata(mut self, metadata: tonic::metadata::MetadataMap) -> Self {
-            self.$($options)+ = self.$($options)+.with_metadata(metadata);
-            self
-        }
-
-        /// Sends the call on a separate connection. See
-        /// [`CallOptions::with_lane`](crate::CallOptions::with_lane).
-        pub fn with_lane(mut self, lane: &'static str) -> Self {
-            self.$($options)+ = self.$($options)+.with_lane(lane);
-            self
-        }
-
-        /// Detaches a nested call from its parent's deadline and cancellation. See
-        /// [`CallOptions::independent`](crate::CallOptions::independent).
-        pub fn independent(mut self) -> Self {
-            self.$($options)+ = self.$($options)+.independent();
-            self
-        }
-
-        /// Retries failed requests to individual nodes. See [`Retry`](crate::Retry).
-        ///
-        /// This compiles only for methods that are declared idempotent.
-        pub fn with_retry(mut self, retry: crate::Retry) -> Self
-        where
-            M: crate::rpc::Idempotent,
-        {
-            self.$($options)+ = self.$($options)+.with_retry(retry);
-            self
-        }
-
-        /// Exempts the call from admission control. See
-        /// [`CallOptions::never_shed`](crate::CallOptions::never_shed).
-        pub fn never_shed(mut self) -> Self {
-            self.$($options)+ = self.$($options)+.never_shed();
-            self
-        }
-    };
-}
-
-pub(crate) use option_methods;

@@ -1,14 +1,19 @@
 //! Call options, message options and client interceptors.
 
 mod call;
+mod extras;
 mod interceptor;
 mod message;
 mod retry;
+mod setters;
 mod stragglers;
 
 pub use call::CallOptions;
-pub(crate) use call::{GROUP, option_methods};
+pub(crate) use call::GROUP;
+pub use extras::Verify;
+pub(crate) use extras::{GraceLength, Verifier};
 pub use interceptor::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 pub(crate) use message::{BufferedReplies, DEFAULT_REPLY_LIMIT, MessageOptions};
 pub use retry::Retry;
+pub(crate) use setters::option_methods;
 pub(crate) use stragglers::StragglerPolicy;

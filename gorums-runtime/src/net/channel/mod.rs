@@ -486,6 +486,7 @@ fn uri(node: &NodeAddress, scheme: &'static str) -> http::Uri {
         // gRPC's convention for Unix sockets.
         #[cfg(unix)]
         (_, Address::Unix(_)) => "localhost".to_owned(),
+        (_, Address::Unusable(_)) => format!("node-{}", node.id),
         (Ok(authority), _) => authority.to_string(),
         (Err(_), Address::Socket(socket)) => {
             SocketAddr::new(socket.ip(), socket.port()).to_string()

@@ -16,9 +16,9 @@ use super::preface::PrefacedIo;
 use super::resolver::Resolver;
 use crate::net::flow::FlowControl;
 use crate::net::io::{Http2Io, KeepAlive};
-#[cfg(feature = "_tls-any")]
-use crate::net::tls::ClientTls;
 use crate::net::tls::TlsError;
+#[cfg(feature = "_tls-any")]
+use crate::net::tls::{ClientTls, Verify};
 #[cfg(unix)]
 use crate::rpc::Address;
 use crate::rpc::{NodeAddress, ProvedIdentity, Side};
@@ -104,7 +104,13 @@ impl Dial {
             resolver: options.resolver.clone(),
             last_address: Mutex::default(),
             #[cfg(feature = "_tls-any")]
-            tls: options.tls.clone(),
+            tls: options.tls.clone().map(|tls| match tls.verify {
+                Verify::Host if options.check_node_ids => ClientTls {
+                    verify: Verify::HostAndId,
+                    ..tls
+                },
+                _ => tls,
+            }),
         }
     }
 

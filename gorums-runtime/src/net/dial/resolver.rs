@@ -72,6 +72,9 @@ impl Resolver {
         let name = match address {
             Address::Socket(socket) => return Ok(vec![*socket]),
             Address::Name { name, .. } => name,
+            Address::Unusable(why) => {
+                return Err(io::Error::new(io::ErrorKind::InvalidInput, &**why));
+            }
             // The Unix connector ignores the IP address.
             #[cfg(unix)]
             Address::Unix(_) => return Ok(vec![PLACEHOLDER]),

@@ -8,13 +8,16 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 
 use http::Extensions;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tonic::transport::server::{Connected, TcpConnectInfo, TlsConnectInfo};
 
 use super::certificate::PeerCertificate;
-use super::credentials::RotatingCredentials;
+use super::credentials::{Credentials, RotatingCredentials};
 use super::diagnostics;
+use super::quota::IdentityQuota;
+use super::revocation::KeyedConnection;
 use crate::net::io::{Connection, Wrapper};
 
 /// A callback for failed handshakes. It receives the reason and the client's address.
@@ -25,10 +28,16 @@ pub(crate) struct ServerTlsIo<C, T> {
     state: State<C>,
     peer: TlsPeer<T>,
     on_failure: OnFailure,
+    credentials: RotatingCredentials,
+    quota: Option<Arc<IdentityQuota>>,
+    /// Counts the connection against its client's quota.
+    permit: Option<OwnedSemaphorePermit>,
+    keyed: Option<Arc<KeyedConnection>>,
 }
 
 enum State<C> {
-    Handshaking(tokio_rustls::Accept<C>),
+    /// The credentials are those that the handshake uses.
+    Handshaking(tokio_rustls::Accept<C>, Credentials),
     Open(TlsStream<C>),
     Failed,
 }
@@ -70,20 +79,22 @@ where
     C: Connection + Connected<ConnectInfo = T>,
     T: Clone + Send + Sync + 'static,
 {
-    /// Wraps `connection`. The credentials must include a certificate.
+    /// Wraps `connection`. The credentials must include a certificate. `quota` limits the connections of an identity.
     pub(crate) fn new(
         connection: C,
         credentials: &RotatingCredentials,
+        quota: Option<Arc<IdentityQuota>>,
         on_failure: OnFailure,
     ) -> Self {
         let peer = TlsPeer(Arc::new(PeerParts {
             connection: connection.connect_info(),
             handshake: OnceLock::new(),
         }));
-        let state = match credentials.current().server() {
+        let current = credentials.current();
+        let state = match current.server() {
             Ok(config) => {
                 let acceptor = TlsAcceptor::from(Arc::clone(config));
-                State::Handshaking(acceptor.accept(connection))
+                State::Handshaking(acceptor.accept(connection), current)
             }
             // Unreachable: server setup and rotation both reject credentials without a certificate.
             Err(_) => State::Failed,
@@ -92,6 +103,10 @@ where
             state,
             peer,
             on_failure,
+            credentials: credentials.clone(),
+            quota,
+            permit: None,
+            keyed: None,
         }
     }
 
@@ -101,10 +116,11 @@ where
 
     /// Drives the handshake, and returns the stream once it is complete.
     fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Pin<&mut TlsStream<C>>>> {
-        if let State::Handshaking(accept) = &mut self.state {
+        if let State::Handshaking(accept, credentials) = &mut self.state {
             let outcome = ready!(Pin::new(accept).poll(cx));
+            let credentials = credentials.clone();
             self.state = State::Failed;
-            let opened = outcome.and_then(|stream| self.open(stream));
+            let opened = outcome.and_then(|stream| self.open(stream, &credentials));
             if let Err(error) = opened {
                 // Do not report plain disconnects, such as a load balancer's port checks.
                 if error.kind() == io::ErrorKind::InvalidData {
@@ -113,16 +129,22 @@ where
                 return Poll::Ready(Err(error));
             }
         }
+        self.keyed.as_ref().map_or(Ok(()), |it| it.check(cx))?;
         Poll::Ready(match &mut self.state {
             State::Open(stream) => Ok(Pin::new(stream)),
-            State::Handshaking(_) | State::Failed => Err(io::ErrorKind::NotConnected.into()),
+            State::Handshaking(..) | State::Failed => Err(io::ErrorKind::NotConnected.into()),
         })
     }
 
-    fn open(&mut self, stream: TlsStream<C>) -> io::Result<()> {
+    fn open(&mut self, stream: TlsStream<C>, credentials: &Credentials) -> io::Result<()> {
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+        let chain = credentials.peer_certificates(chain)?;
+        if let Some(own) = chain.first() {
+            self.permit = self.quota.as_ref().map(|it| admit(it, own)).transpose()?;
+            self.keyed = self.credentials.watch(own);
+        }
         let handshake = Handshake {
-            certificates: PeerCertificates(PeerCertificate::parse_all(chain)?.into()),
+            certificates: PeerCertificates(chain.into()),
             info: stream.connect_info(),
         };
         // Cannot fail: a connection has one handshake.
@@ -135,6 +157,17 @@ where
         let info: &dyn Any = &self.peer.0.connection;
         info.downcast_ref::<TcpConnectInfo>()?.remote_addr()
     }
+}
+
+/// Counts a connection of the client with this `certificate`, or fails if it has too many.
+fn admit(quota: &IdentityQuota, certificate: &PeerCertificate) -> io::Result<OwnedSemaphorePermit> {
+    quota.of(certificate).try_acquire_owned().map_err(|_| {
+        let max = quota.max();
+        let why = format!(
+            "the client has {max} connections, which is the limit (max_connections_per_identity); its names: {certificate}"
+        );
+        io::Error::new(io::ErrorKind::InvalidData, why)
+    })
 }
 
 impl<C, T> Wrapper for ServerTlsIo<C, T>

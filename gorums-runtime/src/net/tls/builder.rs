@@ -1,4 +1,4 @@
-//! Builds credentials from certificates, keys and trusted CAs.
+//! Builds credentials from certificates, private keys, and trusted CAs or node keys.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,8 +14,10 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use super::certificate::PeerCertificate;
 use super::credentials::{Client, Credentials, CredentialsParts};
 use super::credentials_error::{BoxError, CredentialsError};
+use super::keys::{KeyVerifier, NodeKeys};
 use super::pem::{self, certificates};
 use super::verify::ChainVerifier;
+use crate::rpc::NodeId;
 
 const ALPN_H2: &[u8] = b"h2";
 
@@ -40,6 +42,7 @@ const ALPN_H2: &[u8] = b"h2";
 pub struct CredentialsBuilder {
     identity: Option<IdentityPem>,
     authorities: Vec<Vec<u8>>,
+    keys: Option<NodeKeys>,
     #[cfg(any(feature = "tls-native-roots", feature = "tls-webpki-roots"))]
     trusts_public: bool,
     server_name: Option<String>,
@@ -59,6 +62,12 @@ struct Identity {
     key: PrivateKeyDer<'static>,
 }
 
+/// The basis on which peers are accepted.
+enum Trust {
+    Authorities(Arc<RootCertStore>),
+    Keys(Arc<NodeKeys>),
+}
+
 impl CredentialsBuilder {
     /// Sets the certificate and private key, both in PEM. Intermediate certificates may follow the leaf certificate.
     pub fn certificate(mut self, certificate: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Self {
@@ -72,6 +81,28 @@ impl CredentialsBuilder {
     /// Adds one or more trusted CA certificates, in PEM.
     pub fn authorities(mut self, authorities: impl AsRef<[u8]>) -> Self {
         self.authorities.push(authorities.as_ref().to_vec());
+        self
+    }
+
+    /// Identifies peers by their public keys instead of by a CA. Each pair has a node id and a key.
+    ///
+    /// A peer must then present a certificate for a listed key, usually a self-signed one. Its issuer, names and dates are
+    /// ignored. A manager requires the key that is listed for each node's id. A server accepts clients with any listed key.
+    /// Its handlers find the id in [`PeerCertificate::node_id`], and those of a system in [`Context::peer`](crate::Context::peer).
+    ///
+    /// A key is a SubjectPublicKeyInfo in DER or PEM, or the 32 bytes of an Ed25519 key. The list may come from a committee
+    /// with faulty members, so no key is an error: a malformed one matches no peer, and a copied one proves both ids to its
+    /// real owner. An id may have several keys.
+    ///
+    /// [Replacing](crate::RotatingCredentials::replace) the credentials closes the connections of the keys that have left.
+    pub fn node_keys<K: AsRef<[u8]>>(
+        mut self,
+        keys: impl IntoIterator<Item = (NodeId, K)>,
+    ) -> Self {
+        let listed = self.keys.get_or_insert_default();
+        for (id, key) in keys {
+            listed.add(id, key.as_ref());
+        }
         self
     }
 
@@ -92,7 +123,7 @@ impl CredentialsBuilder {
 
     /// Allows clients to connect without a certificate. A certificate that is presented must still be valid.
     ///
-    /// This has no effect on systems, or on a server without trusted CAs, which never requests client certificates.
+    /// This has no effect on systems, or on a server without trusted CAs or node keys, which never requests client certificates.
     pub fn optional_client_certificates(mut self) -> Self {
         self.allow_anonymous = true;
         self
@@ -102,8 +133,8 @@ impl CredentialsBuilder {
     ///
     /// # Errors
     ///
-    /// Fails if a certificate or the key is malformed, the key does not match the certificate, or the server name is
-    /// invalid.
+    /// Fails if a certificate or the key is malformed, the key does not match the certificate, the server name is
+    /// invalid, or there are both CAs and node keys.
     pub fn build(self) -> Result<Credentials, CredentialsError> {
         let mut roots = RootCertStore::empty();
         for pem in &self.authorities {
@@ -126,19 +157,30 @@ impl CredentialsBuilder {
             Some(first) => Some(PeerCertificate::parse(first).map_err(unreadable)?),
             None => None,
         };
-        let roots = (!roots.is_empty()).then(|| Arc::new(roots));
-        let client = match &roots {
-            Some(roots) => Some(client(roots, identity.as_ref(), server_name)?),
+        let keys = self.keys.map(Arc::new);
+        let trust = match (&keys, roots.is_empty()) {
+            (Some(_), false) => return Err(CredentialsError::AuthoritiesAndKeys),
+            (Some(keys), true) => Some(Trust::Keys(Arc::clone(keys))),
+            (None, false) => Some(Trust::Authorities(Arc::new(roots))),
+            (None, true) => None,
+        };
+        let certificate = match &keys {
+            Some(keys) => certificate.map(|it| it.identified_by(keys)),
+            None => certificate,
+        };
+        let client = match &trust {
+            Some(trust) => Some(client(trust, identity.as_ref(), server_name)?),
             None => None,
         };
         let server = |allow_anonymous| {
             let config = identity
                 .as_ref()
-                .map(|identity| server(roots.clone(), identity, allow_anonymous));
+                .map(|identity| server(trust.as_ref(), identity, allow_anonymous));
             config.transpose()
         };
         Ok(Credentials::new(CredentialsParts {
             certificate,
+            keys,
             client,
             server: server(self.allow_anonymous)?,
             strict_server: server(false)?,
@@ -173,23 +215,42 @@ fn unreadable(error: impl Into<BoxError>) -> CredentialsError {
 }
 
 fn client(
-    roots: &Arc<RootCertStore>,
+    trust: &Trust,
     identity: Option<&Identity>,
     server_name: Option<ServerName<'static>>,
 ) -> Result<Client, CredentialsError> {
-    let provider = provider();
-    let hosts =
-        WebPkiServerVerifier::builder_with_provider(Arc::clone(roots), Arc::clone(&provider));
-    let hosts = hosts.build().map_err(unusable)?;
-    let members = ChainVerifier {
-        roots: Arc::clone(roots),
-        provider,
+    let config =
+        |verifier: Arc<dyn ServerCertVerifier>| client_config(verifier, identity).map_err(unusable);
+    let (to_hosts, to_members) = match trust {
+        Trust::Authorities(roots) => {
+            let hosts = WebPkiServerVerifier::builder_with_provider(Arc::clone(roots), provider());
+            let members = ChainVerifier {
+                roots: Arc::clone(roots),
+                provider: provider(),
+            };
+            (
+                config(hosts.build().map_err(unusable)?)?,
+                config(Arc::new(members))?,
+            )
+        }
+        Trust::Keys(keys) => {
+            let config = config(key_verifier(keys, false))?;
+            (Arc::clone(&config), config)
+        }
     };
     Ok(Client {
-        to_hosts: client_config(hosts, identity).map_err(unusable)?,
-        to_members: client_config(Arc::new(members), identity).map_err(unusable)?,
+        to_hosts,
+        to_members,
         server_name,
         has_certificate: identity.is_some(),
+    })
+}
+
+fn key_verifier(keys: &Arc<NodeKeys>, allows_anonymous: bool) -> Arc<KeyVerifier> {
+    Arc::new(KeyVerifier {
+        keys: Arc::clone(keys),
+        provider: provider(),
+        allows_anonymous,
     })
 }
 
@@ -218,16 +279,20 @@ fn client_config(
 }
 
 fn server(
-    roots: Option<Arc<RootCertStore>>,
+    trust: Option<&Trust>,
     identity: &Identity,
     allow_anonymous: bool,
 ) -> Result<Arc<ServerConfig>, CredentialsError> {
     let builder = ServerConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .map_err(unusable)?;
-    let builder = match roots {
-        Some(roots) => {
-            let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider());
+    let builder = match trust {
+        Some(Trust::Keys(keys)) => {
+            builder.with_client_cert_verifier(key_verifier(keys, allow_anonymous))
+        }
+        Some(Trust::Authorities(roots)) => {
+            let verifier =
+                WebPkiClientVerifier::builder_with_provider(Arc::clone(roots), provider());
             let verifier = if allow_anonymous {
                 verifier.allow_unauthenticated()
             } else {

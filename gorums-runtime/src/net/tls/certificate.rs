@@ -8,6 +8,7 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 
 use super::credentials_error::CredentialsError;
 use super::date;
+use super::keys::NodeKeys;
 use super::x509::{Certificate, Name};
 use crate::rpc::NodeId;
 use crate::util::parse_decimal;
@@ -25,10 +26,14 @@ const MAX_CERTIFICATE_BYTES: usize = 64 * 1024;
 ///
 /// The first certificate in [`Context::peer_certificates`](crate::Context::peer_certificates) is the caller's own, and
 /// can be trusted: the handshake verified that the peer holds its private key, that a trusted CA signed it, and that it
-/// was valid at that time.
+/// was valid at that time. With [node keys](crate::CredentialsBuilder::node_keys), no CA vouches for a certificate's names,
+/// so they are replaced by the URIs of the ids that its key proves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerCertificate {
     der: CertificateDer<'static>,
+    public_key: Vec<u8>,
+    /// The ids for which the credentials list the public key.
+    key_ids: Vec<NodeId>,
     common_name: Option<String>,
     dns_names: Vec<String>,
     ip_addresses: Vec<IpAddr>,
@@ -58,6 +63,8 @@ impl PeerCertificate {
         });
         let mut names = Self {
             der: CertificateDer::from(der.to_vec()),
+            public_key: certificate.public_key().to_vec(),
+            key_ids: Vec::new(),
             common_name: certificate.common_name().map(str::to_string),
             dns_names: Vec::new(),
             ip_addresses: Vec::new(),
@@ -84,6 +91,31 @@ impl PeerCertificate {
     /// Parses a certificate chain.
     pub(crate) fn parse_all(chain: &[CertificateDer<'_>]) -> io::Result<Vec<Self>> {
         chain.iter().map(|der| Self::parse(der)).collect()
+    }
+
+    /// Replaces the names, which the owner has chosen freely, by the ids that `keys` lists for the public key.
+    pub(super) fn identified_by(self, keys: &NodeKeys) -> Self {
+        let ids = keys.ids(&self.public_key);
+        Self {
+            key_ids: ids.to_vec(),
+            common_name: None,
+            dns_names: Vec::new(),
+            ip_addresses: Vec::new(),
+            uris: ids
+                .iter()
+                .map(|id| format!("{NODE_URI_PREFIX}{id}"))
+                .collect(),
+            ..self
+        }
+    }
+
+    pub(super) fn key_ids(&self) -> &[NodeId] {
+        &self.key_ids
+    }
+
+    /// Returns the public key, as a SubjectPublicKeyInfo in DER.
+    pub fn public_key(&self) -> &[u8] {
+        &self.public_key
     }
 
     /// Returns the DER encoding.
@@ -135,8 +167,12 @@ impl PeerCertificate {
         Err(CredentialsError::NotValidNow { why })
     }
 
-    /// Returns the id in the first URI of the form `gorums://node/<id>`, if any.
+    /// Returns the id in the first URI of the form `gorums://node/<id>`, if any. A
+    /// [node key](crate::CredentialsBuilder::node_keys) that is listed for several ids has none.
     pub fn node_id(&self) -> Option<NodeId> {
+        if self.key_ids.len() > 1 {
+            return None;
+        }
         let mut ids = self
             .uris
             .iter()

@@ -12,10 +12,10 @@ use tokio::io::AsyncWrite;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::certificate::PeerCertificate;
 use super::credentials::{Client, RotatingCredentials};
 use super::diagnostics;
 use super::error::TlsError;
+use super::revocation::KeyedConnection;
 use super::verify::{ClaimedMember, IdentityRule};
 use crate::net::io::{BoxedConnection, Connection, Wrapped, Wrapper};
 use crate::rpc::{NodeAddress, ProvedIdentity};
@@ -32,6 +32,8 @@ pub(crate) struct ClientTls {
 pub(crate) enum Verify {
     /// The host in the node's address.
     Host,
+    /// The host, and the node's id if the certificate has one.
+    HostAndId,
     /// The node's id in a system.
     Member(IdentityRule),
 }
@@ -49,35 +51,54 @@ impl ClientTls {
         let credentials = self.credentials.current();
         let client = credentials.client().map_err(io::Error::other)?;
         let (id, host) = (node.id, node.host());
-        let (config, name) = self.config_and_name(client, host, address)?;
+        let verify = match (&self.verify, credentials.keys()) {
+            (Verify::Host | Verify::HostAndId, Some(_)) => &Verify::Member(IdentityRule::Names),
+            (verify, _) => verify,
+        };
+        let (config, name) = verify.config_and_name(client, host, address)?;
         let connecting = TlsConnector::from(Arc::clone(config)).connect(name, connection);
         let has_certificate = client.has_certificate;
         let stream = match connecting.await {
             Ok(stream) => stream,
             Err(error) => return Err(diagnose(error, has_certificate, true)),
         };
-        let connection = ClientTlsIo {
-            stream,
-            has_certificate,
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+        let certificate = credentials.peer_certificates(chain.get(..1).unwrap_or_default());
+        let certificate =
+            certificate.and_then(|mut it| it.pop().ok_or(io::ErrorKind::NotFound.into()));
+        let rule = match verify {
+            Verify::Member(rule) => Some(rule),
+            Verify::HostAndId if certificate.as_ref().is_ok_and(|it| it.has_node_uri()) => {
+                Some(&IdentityRule::Names)
+            }
+            Verify::Host | Verify::HostAndId => None,
         };
-        let certificate = connection.certificate();
-        let mut proved_id = None;
-        if let Verify::Member(proof) = &self.verify {
+        let (mut proved_id, mut keyed) = (None, None);
+        if let Some(rule) = rule {
             let wrong_node = |why| failed(TlsError::WrongNode { why });
             let certificate = certificate
                 .as_ref()
                 .map_err(|error| wrong_node(error.to_string()))?;
-            proof
-                .check(certificate, ClaimedMember { id, host })
+            rule.check(certificate, ClaimedMember { id, host })
                 .map_err(wrong_node)?;
-            proved_id = proof.proves(certificate, id).then_some(id);
+            // A key that is listed for two ids is still one server.
+            let is_shared = certificate.key_ids().len() > 1;
+            proved_id = (rule.proves(certificate, id) && !is_shared).then_some(id);
+            keyed = self.credentials.watch(certificate);
         }
+        let connection = ClientTlsIo {
+            stream,
+            has_certificate,
+            keyed,
+        };
         // Unlike the key, the names survive a renewal of the certificate.
         let names = certificate.ok().map(|certificate| certificate.to_string());
         let proved = ProvedIdentity::new((proved_id, names));
         Ok((Box::pin(Wrapped(connection)), proved))
     }
+}
 
+impl Verify {
     /// Selects the rustls configuration and the server name for a connection.
     fn config_and_name<'a>(
         &self,
@@ -86,14 +107,14 @@ impl ClientTls {
         address: SocketAddr,
     ) -> io::Result<(&'a Arc<ClientConfig>, ServerName<'static>)> {
         let named = ServerName::try_from(host.to_owned());
-        match (&self.verify, &client.server_name) {
+        match (self, &client.server_name) {
             // The name is used only for SNI, not for verification.
-            (Verify::Member(_), _) => {
+            (Self::Member(_), _) => {
                 let name = named.unwrap_or_else(|_| ServerName::IpAddress(address.ip().into()));
                 Ok((&client.to_members, name))
             }
-            (Verify::Host, Some(name)) => Ok((&client.to_hosts, name.clone())),
-            (Verify::Host, None) => match named {
+            (_, Some(name)) => Ok((&client.to_hosts, name.clone())),
+            (_, None) => match named {
                 Ok(name) => Ok((&client.to_hosts, name)),
                 Err(_) => Err(failed(TlsError::Handshake {
                     why: format!(
@@ -129,15 +150,7 @@ fn diagnose(error: io::Error, has_certificate: bool, in_handshake: bool) -> io::
 struct ClientTlsIo {
     stream: TlsStream<BoxedConnection>,
     has_certificate: bool,
-}
-
-impl ClientTlsIo {
-    /// Parses the server's certificate.
-    fn certificate(&self) -> io::Result<PeerCertificate> {
-        let (_, session) = self.stream.get_ref();
-        let certificate = session.peer_certificates().and_then(<[_]>::first);
-        PeerCertificate::parse(certificate.map_or(&[], |it| it))
-    }
+    keyed: Option<Arc<KeyedConnection>>,
 }
 
 impl Wrapper for ClientTlsIo {
@@ -146,6 +159,7 @@ impl Wrapper for ClientTlsIo {
         cx: &mut Context<'_>,
         operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
+        self.keyed.as_ref().map_or(Ok(()), |it| it.check(cx))?;
         let outcome = operation(Pin::new(&mut self.stream), cx);
         outcome.map_err(|error| diagnose(error, self.has_certificate, false))
     }

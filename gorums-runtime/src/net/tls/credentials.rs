@@ -1,14 +1,16 @@
 //! TLS credentials and their rotation.
 
-use std::fmt;
 use std::sync::Arc;
+use std::{fmt, io};
 
-use rustls::pki_types::ServerName;
+use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ServerConfig};
 
 use super::builder::CredentialsBuilder;
 use super::certificate::PeerCertificate;
 use super::credentials_error::CredentialsError;
+use super::keys::NodeKeys;
+use super::revocation::{KeyedConnection, KeyedConnections};
 use crate::util::RwLock;
 
 /// A certificate, its private key and a set of trusted certificate authorities (CAs), for a
@@ -20,6 +22,8 @@ use crate::util::RwLock;
 /// | manager | if the servers require one | needed: one of them must have signed the server's certificate |
 /// | server | needed | if there are any, clients must present a certificate that one of them has signed |
 /// | system | needed | needed |
+///
+/// A list of [node keys](CredentialsBuilder::node_keys) can take the place of the CAs.
 ///
 /// Credentials are immutable and cheap to clone. To replace them at run time, use [`RotatingCredentials`] for managers
 /// and servers, and [`System::replace_credentials`](crate::System::replace_credentials) for systems.
@@ -33,7 +37,8 @@ pub struct Credentials(Arc<CredentialsParts>);
 #[derive(Clone)]
 pub(super) struct CredentialsParts {
     pub(super) certificate: Option<PeerCertificate>,
-    /// `None` without trusted CAs.
+    pub(super) keys: Option<Arc<NodeKeys>>,
+    /// `None` without trusted CAs or node keys.
     pub(super) client: Option<Client>,
     pub(super) server: Option<Arc<ServerConfig>>,
     /// Like `server`, but client certificates are never optional.
@@ -108,6 +113,22 @@ impl Credentials {
         self.0.certificate.as_ref()
     }
 
+    /// Returns the node keys, if they take the place of CAs.
+    pub(super) fn keys(&self) -> Option<&NodeKeys> {
+        self.0.keys.as_deref()
+    }
+
+    /// Parses the certificate `chain` of a peer that has passed the handshake.
+    pub(super) fn peer_certificates(
+        &self,
+        chain: &[CertificateDer<'_>],
+    ) -> io::Result<Vec<PeerCertificate>> {
+        match (self.keys(), chain) {
+            (Some(keys), [own, ..]) => Ok(vec![PeerCertificate::parse(own)?.identified_by(keys)]),
+            _ => PeerCertificate::parse_all(chain),
+        }
+    }
+
     /// Returns the client configurations. Fails without trusted CAs.
     pub(super) fn client(&self) -> Result<&Client, CredentialsError> {
         self.0.client.as_ref().ok_or(CredentialsError::NoAuthority)
@@ -143,7 +164,8 @@ impl fmt::Debug for Credentials {
 /// Credentials that can be replaced while in use. Clones share them, so one call updates all managers and servers of a
 /// process.
 ///
-/// Only new connections use the new credentials. Existing connections stay open, so no call is lost.
+/// Only new connections use the new credentials. Existing connections stay open, so no call is lost. Only those of
+/// [node keys](CredentialsBuilder::node_keys) that are no longer listed are closed.
 ///
 /// ```no_run
 /// # async fn example(router: gorums_runtime::server::Router) -> Result<(), Box<dyn std::error::Error>> {
@@ -165,21 +187,41 @@ impl fmt::Debug for Credentials {
 ///
 /// `docs/identity.md` in the repository describes how to rotate the CA.
 #[derive(Clone, Debug)]
-pub struct RotatingCredentials(Arc<RwLock<Credentials>>);
+pub struct RotatingCredentials(Arc<RwLock<Rotation>>);
+
+#[derive(Debug)]
+struct Rotation {
+    current: Credentials,
+    connections: KeyedConnections,
+}
 
 impl RotatingCredentials {
     /// Creates a handle with the initial `credentials`.
     pub fn new(credentials: Credentials) -> Self {
-        Self(Arc::new(RwLock::new(credentials)))
+        Self(Arc::new(RwLock::new(Rotation {
+            current: credentials,
+            connections: KeyedConnections::default(),
+        })))
     }
 
     /// Returns the credentials of new connections.
     pub fn current(&self) -> Credentials {
-        let current = self.0.read();
-        current.clone()
+        self.0.read().current.clone()
     }
 
-    /// Replaces the credentials of new connections.
+    /// Returns the signal that closes a connection to `peer`, if a node key identifies that peer.
+    pub(super) fn watch(&self, peer: &PeerCertificate) -> Option<Arc<KeyedConnection>> {
+        if peer.key_ids().is_empty() {
+            return None;
+        }
+        let Rotation {
+            current,
+            connections,
+        } = &mut *self.0.write();
+        Some(connections.add(peer.clone(), current.keys()))
+    }
+
+    /// Replaces the credentials of new connections, and closes the connections of node keys that have left.
     ///
     /// # Errors
     ///
@@ -189,7 +231,10 @@ impl RotatingCredentials {
         if let Some(certificate) = credentials.certificate() {
             certificate.check_validity()?;
         }
-        let mut current = self.0.write();
+        let Rotation {
+            current,
+            connections,
+        } = &mut *self.0.write();
         if current.check_client().is_ok() {
             credentials.check_client()?;
         }
@@ -197,6 +242,7 @@ impl RotatingCredentials {
             credentials.check_server()?;
         }
         *current = credentials;
+        connections.revoke_unless_in(current.keys());
         Ok(())
     }
 }

@@ -38,6 +38,9 @@ pub enum CredentialsError {
     /// A manager or a system member was given credentials without trusted CAs.
     #[error("managers need a trusted CA; add the servers' CA certificates to the credentials")]
     NoAuthority,
+    /// The credentials have both trusted CAs and node keys.
+    #[error("the credentials have both trusted CAs and node keys; remove one of the two")]
+    AuthoritiesAndKeys,
     /// The server name is neither a DNS name nor an IP address.
     #[error("the server name {name:?} is not valid; give a DNS name or an IP address")]
     ServerName {

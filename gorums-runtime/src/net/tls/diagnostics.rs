@@ -5,7 +5,8 @@ use std::io;
 use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
 
 use super::date;
-use super::error::TlsError;
+use super::error::{ACCESS_DENIED, TlsError};
+use super::keys::UNLISTED;
 use crate::util::truncate;
 
 /// The length to which peer-controlled text is truncated.
@@ -82,6 +83,7 @@ fn certificate_error(problem: &CertificateError) -> TlsError {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
             TlsError::UnknownAuthority
         }
+        problem if *problem == UNLISTED => TlsError::UnknownKey,
         CertificateError::NotValidForNameContext {
             expected,
             presented,
@@ -125,6 +127,7 @@ fn describe_problem(problem: &CertificateError) -> String {
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
             "is not valid for this purpose (extended key usage)".to_owned()
         }
+        problem if *problem == UNLISTED => "has a public key that is not among the node keys".to_owned(),
         CertificateError::Revoked => "has been revoked".to_owned(),
         // rustls 0.23 has no variant for this webpki error.
         CertificateError::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
@@ -155,7 +158,7 @@ fn describe_alert(alert: AlertDescription) -> String {
         AlertDescription::UnknownCA => "its CA is unknown".to_owned(),
         AlertDescription::BadCertificate => "it is malformed, or for another name".to_owned(),
         AlertDescription::CertificateUnknown => "it is not acceptable".to_owned(),
-        AlertDescription::AccessDenied => "access is denied".to_owned(),
+        AlertDescription::AccessDenied => ACCESS_DENIED.to_owned(),
         AlertDescription::UnsupportedCertificate => {
             "its type or key usage is not supported".to_owned()
         }

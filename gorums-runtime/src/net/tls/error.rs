@@ -42,8 +42,9 @@ pub enum TlsError {
     ClientCertificateRequired,
     /// The node does not accept the certificate of this process.
     #[error(
-        "TLS: the node does not accept this process's certificate: {}; give this process a valid certificate from a CA that the node trusts",
-        escape(why)
+        "TLS: the node does not accept this process's certificate: {}; {}",
+        escape(why),
+        remedy(why)
     )]
     ClientCertificateRefused {
         /// The reason, from the node's TLS alert.
@@ -74,6 +75,11 @@ pub enum TlsError {
         "TLS: the node's certificate is not signed by a trusted CA; add the node's CA to the credentials"
     )]
     UnknownAuthority,
+    /// The node's public key is not among the node keys of the credentials.
+    #[error(
+        "TLS: the node's public key is not among the node keys; check the node's address and the key that is listed for it"
+    )]
+    UnknownKey,
     /// The node's certificate has expired, is not yet valid, or is otherwise invalid.
     #[error(
         "TLS: the node's certificate {}; give the node a valid one, and check both clocks",
@@ -101,6 +107,16 @@ impl TlsError {
     pub(crate) fn is_in(error: &io::Error) -> bool {
         let inner = error.get_ref();
         inner.is_some_and(|inner| inner.is::<Self>())
+    }
+}
+
+/// The reason in [`TlsError::ClientCertificateRefused`] for the alert that a server with node keys sends.
+pub(super) const ACCESS_DENIED: &str = "access is denied";
+
+fn remedy(why: &str) -> &'static str {
+    match why {
+        ACCESS_DENIED => "if the node has node keys, add this process's public key to them",
+        _ => "give this process a valid certificate from a CA that the node trusts",
     }
 }
 

@@ -20,7 +20,13 @@ mod date;
 mod diagnostics;
 mod error;
 #[cfg(feature = "_tls-any")]
+mod keys;
+#[cfg(feature = "_tls-any")]
 mod pem;
+#[cfg(feature = "_tls-any")]
+mod quota;
+#[cfg(feature = "_tls-any")]
+mod revocation;
 #[cfg(feature = "_tls-any")]
 mod verify;
 #[cfg(feature = "_tls-any")]
@@ -39,5 +45,7 @@ pub use credentials::{Credentials, RotatingCredentials};
 #[cfg(feature = "_tls-any")]
 pub use credentials_error::CredentialsError;
 pub use error::TlsError;
+#[cfg(feature = "_tls-any")]
+pub(crate) use quota::IdentityQuota;
 #[cfg(feature = "_tls-any")]
 pub(crate) use verify::{ClaimedMember, IdentityRule};

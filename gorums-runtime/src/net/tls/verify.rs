@@ -11,6 +11,7 @@ use rustls::server::ParsedCertificate;
 use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
 use super::certificate::PeerCertificate;
+use super::keys::verify_signatures;
 use crate::rpc::NodeId;
 use crate::util::{catch_panic, truncate};
 
@@ -42,31 +43,7 @@ impl ServerCertVerifier for ChainVerifier {
         Ok(ServerCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls12_signature(message, certificate, signature, algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signature, algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider
-            .signature_verification_algorithms
-            .supported_schemes()
-    }
+    verify_signatures!();
 }
 
 type Rule = dyn Fn(&PeerCertificate) -> Option<NodeId> + Send + Sync;
@@ -77,7 +54,7 @@ const MAX_NAMES_BYTES: usize = 256;
 /// The rule that maps a certificate to a member.
 #[derive(Clone, Default)]
 pub(crate) enum IdentityRule {
-    /// Use the `gorums://node/<id>` URI, or the host names if there is no such URI.
+    /// Use the listed key or the `gorums://node/<id>` URI, or the host names if there is no such URI.
     #[default]
     Names,
     /// Use a function supplied by the user.
@@ -95,7 +72,8 @@ pub(crate) struct ClaimedMember<'a> {
 impl IdentityRule {
     /// Returns whether `certificate` proves `id` without relying on a host name.
     pub(crate) fn proves(&self, certificate: &PeerCertificate, id: NodeId) -> bool {
-        self.proved(certificate) == Some(id)
+        let has_key = matches!(self, Self::Names) && certificate.key_ids().contains(&id);
+        has_key || self.proved(certificate) == Some(id)
     }
 
     fn proved(&self, certificate: &PeerCertificate) -> Option<NodeId> {
@@ -114,7 +92,7 @@ impl IdentityRule {
     ) -> Result<(), String> {
         let (claimed, proved) = (member.id, self.proved(certificate));
         let is_by_host = matches!(self, Self::Names) && !certificate.has_node_uri();
-        if proved == Some(claimed) || is_by_host && certificate.has_host(member.host) {
+        if self.proves(certificate, claimed) || is_by_host && certificate.has_host(member.host) {
             return Ok(());
         }
         let problem = match proved {

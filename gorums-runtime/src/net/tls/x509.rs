@@ -29,7 +29,7 @@ struct Content<'a> {
     _issuer: Tlv<'a>,
     validity: Validity,
     subject: SequenceOf<'a, SetOf<'a, Attribute<'a>>>,
-    _public_key: Tlv<'a>,
+    public_key: Tlv<'a>,
     #[implicit(1)]
     _issuer_id: Option<BitString<'a>>,
     #[implicit(2)]
@@ -89,6 +89,11 @@ impl<'a> Certificate<'a> {
             not_after,
         } = &self.content.validity;
         [not_before.date(), not_after.date()]
+    }
+
+    /// Returns the SubjectPublicKeyInfo in DER.
+    pub(super) fn public_key(&self) -> &'a [u8] {
+        self.content.public_key.full_data()
     }
 
     /// Returns the first common name, if it is UTF-8 text.

@@ -23,7 +23,7 @@ use tonic::transport::server::Connected;
 use crate::net::io::Wrapped;
 use crate::net::io::{BoxedConnection, Connection};
 #[cfg(feature = "_tls-any")]
-use crate::net::tls::{RotatingCredentials, ServerTlsIo};
+use crate::net::tls::{IdentityQuota, RotatingCredentials, ServerTlsIo};
 use crate::observe::telemetry;
 use crate::util::WarningLimit;
 
@@ -79,8 +79,10 @@ impl AcceptedConnection {
     pub(super) fn encrypted(
         connection: impl Connection + Connected,
         credentials: &RotatingCredentials,
+        quota: Option<Arc<IdentityQuota>>,
     ) -> Self {
-        let accepted = ServerTlsIo::new(connection, credentials, telemetry::handshake_failed);
+        let accepted =
+            ServerTlsIo::new(connection, credentials, quota, telemetry::handshake_failed);
         let peer = accepted.peer().clone();
         Self::new(Wrapped(accepted), move |extensions| peer.add_to(extensions))
     }

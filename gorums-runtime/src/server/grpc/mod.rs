@@ -22,7 +22,7 @@ use tower::service_fn;
 use crate::net::io::mark_bulk;
 use crate::observe::metrics::HandlerMeter;
 use crate::rpc::status::sendable;
-use crate::rpc::{AnyCodec, AnyMessage, MethodDescriptor};
+use crate::rpc::{AnyCodec, AnyMessage, MessageSize, MethodDescriptor};
 use crate::server::handler::{
     Context, Interceptors, ReplySink, ReplyStream, ResponseSink, RunToCompletion, ServerShared,
 };
@@ -96,7 +96,7 @@ impl PlainHandler {
         let mut grpc = Grpc::new(AnyCodec)
             .apply_compression_config(options.accept_compressed, options.send_compressed)
             // The size of a reply is checked separately, before it is encoded.
-            .apply_max_message_size_config(Some(shared.max_message_size.max_bytes()), None);
+            .apply_max_message_size_config(Some(call.request_limit().max_bytes()), None);
         match self.clone() {
             Self::Unary(handle) | Self::OneWay(handle) => {
                 let is_one_way = matches!(self, Self::OneWay(_));
@@ -193,7 +193,7 @@ impl PlainCall {
     /// Makes a single `request` wait for memory.
     fn assemble(&self, request: &mut http::Request<Body>) {
         if let Some(memory) = self.memory.clone() {
-            let max_bytes = self.shared.max_message_size.max_bytes();
+            let max_bytes = self.request_limit().max_bytes();
             let assembler = Assembler::new(memory, request.headers(), max_bytes);
             *request.body_mut() = assembler.single(mem::take(request.body_mut()));
         }
@@ -219,6 +219,10 @@ impl PlainCall {
         }
     }
 
+    fn request_limit(&self) -> MessageSize {
+        self.shared.max_message_size.for_requests(self.method)
+    }
+
     fn interceptors(&self) -> Option<&Interceptors> {
         self.shared.interceptors.as_ref()
     }
@@ -229,12 +233,7 @@ impl PlainCall {
         let ServerShared { quotas, limits, .. } = &*self.shared;
         let quota = quotas.quota(address(request.extensions()), limits);
         let ahead = ReadAhead::new(*limits, quota, self.memory.as_ref().map(CallMemory::unread));
-        RequestStream::take(
-            request,
-            ahead,
-            self.memory.clone(),
-            self.shared.max_message_size,
-        )
+        RequestStream::take(request, ahead, self.memory.clone(), self.request_limit())
     }
 
     /// Waits for the handler's reply and checks its size.
@@ -243,7 +242,7 @@ impl PlainCall {
         context: Context,
         handler: HandlerFuture<AnyMessage>,
     ) -> impl Future<Output = Result<Response<AnyMessage>, Status>> + Send + use<> {
-        let max = self.shared.max_message_size;
+        let max = self.shared.max_message_size.for_replies(self.method);
         let handler = self
             .shared
             .count_if_cancelled(&context, self.charged(handler));

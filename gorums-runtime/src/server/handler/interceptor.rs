@@ -13,7 +13,7 @@ use tonic::metadata::MetadataMap;
 use super::context::Context;
 use crate::rpc::{AnyMessage, Method, MethodDescriptor};
 use crate::server::request::panicked_before_handler;
-use crate::util::{catch_panic_async, debug_fields};
+use crate::util::{catch_panic, catch_panic_async, debug_fields};
 
 /// Middleware that wraps each call on a server. It can act before the handler, after it, or instead of it.
 ///
@@ -22,7 +22,7 @@ use crate::util::{catch_panic_async, debug_fields};
 ///
 /// An interceptor may reject or delay a call, modify its request and metadata, and inspect or replace its reply. It
 /// runs for every method and caller on both transports, including a system's calls to itself and a node's calls to its
-/// client. It also runs for unknown methods and undecodable requests, for which `next` returns the error. Requests over
+/// client. It also runs for unknown methods and for undecodable or [refused](Self::admit) requests, for which `next` returns the error. Requests over
 /// a size limit are rejected before any interceptor runs.
 ///
 /// tower layers and tonic interceptors see HTTP requests instead, and a whole node stream is a single HTTP request.
@@ -57,7 +57,19 @@ use crate::util::{catch_panic_async, debug_fields};
 /// For a method with one reply, the returned message must have the method's reply type, or the call fails. For one-way
 /// and server-streaming methods, it is `()`. An interceptor sees only the final status of a reply stream.
 pub trait ServerInterceptor: Send + Sync + 'static {
-    /// Handles a call, or lets `next` handle it.
+    /// Decides whether a call of `method` may be decoded. The default admits every call.
+    ///
+    /// A decoded request can take many times the memory of its bytes, so refuse unauthorized callers here. All interceptors
+    /// are asked before any of them intercepts the call. A refused call still passes through them, without a request.
+    ///
+    /// # Errors
+    ///
+    /// The status fails the call, and the handler does not run.
+    fn admit(&self, _method: &MethodDescriptor, _context: &Context) -> Result<(), Status> {
+        Ok(())
+    }
+
+    /// Handles a call, or lets `next` handle it. The default does the latter.
     ///
     /// # Errors
     ///
@@ -67,7 +79,9 @@ pub trait ServerInterceptor: Send + Sync + 'static {
         &self,
         call: ServerCall,
         next: Next<'_>,
-    ) -> impl Future<Output = Result<AnyMessage, Status>> + Send;
+    ) -> impl Future<Output = Result<AnyMessage, Status>> + Send {
+        next.run(call)
+    }
 }
 
 /// Placeholder descriptor for calls to unknown methods.
@@ -75,6 +89,8 @@ pub(crate) static UNKNOWN: MethodDescriptor = MethodDescriptor::new("/unknown/Un
 
 /// A dyn-compatible [`ServerInterceptor`].
 trait DynInterceptor: Send + Sync {
+    fn admit(&self, context: &Context) -> Result<(), Status>;
+
     fn intercept<'a>(
         &'a self,
         call: ServerCall,
@@ -83,6 +99,10 @@ trait DynInterceptor: Send + Sync {
 }
 
 impl<I: ServerInterceptor> DynInterceptor for I {
+    fn admit(&self, context: &Context) -> Result<(), Status> {
+        ServerInterceptor::admit(self, context.method(), context)
+    }
+
     fn intercept<'a>(
         &'a self,
         call: ServerCall,
@@ -135,6 +155,15 @@ impl Interceptors {
         Arc::make_mut(interceptors).push(Arc::new(interceptor));
     }
 
+    /// Asks the chain, if there is one, whether the request of a call may be decoded.
+    pub(crate) fn admit(chain: Option<&Self>, context: &Context) -> Result<(), Status> {
+        let Some(Self(chain)) = chain else {
+            return Ok(());
+        };
+        catch_panic(|| chain.iter().try_for_each(|it| it.admit(context)))
+            .unwrap_or_else(|it| Err(panicked_before_handler(context.method(), &it)))
+    }
+
     /// Runs `call` through the chain and then `handler`.
     async fn around<R: Message + 'static>(
         self,
@@ -185,11 +214,11 @@ impl Interceptors {
     }
 }
 
-/// Runs `handler` inside the interceptor chain, if there is one.
+/// Runs `handler` inside the interceptor chain, if there is one. `decode` runs only if the chain admits the call.
 pub(crate) fn intercepted<M, R, F>(
     interceptors: Option<&Interceptors>,
     context: Context,
-    request: Result<M::Request, Status>,
+    decode: impl FnOnce() -> Result<M::Request, Status>,
     handler: impl FnOnce(Context, M::Request) -> F + Send + 'static,
 ) -> BoxFuture<'static, Result<R, Status>>
 where
@@ -197,9 +226,8 @@ where
     R: Message + 'static,
     F: Future<Output = Result<R, Status>> + Send + 'static,
 {
-    if let Err(status) = &request {
-        context.timer().refuse(status);
-    }
+    let request = Interceptors::admit(interceptors, &context)
+        .and_then(|()| decode().inspect_err(|status| context.timer().refuse(status)));
     match (interceptors, request) {
         (None, Ok(request)) => handler(context, request).boxed(),
         (None, Err(status)) => ready(Err(status)).boxed(),
@@ -230,7 +258,8 @@ where
     let Some(interceptors) = interceptors.cloned() else {
         return handler(context).boxed();
     };
-    let call = ServerCall::new(context, Ok(None));
+    let admitted = Interceptors::admit(Some(&interceptors), &context);
+    let call = ServerCall::new(context, admitted.map(|()| None));
     let handler = |context, _| handler(context).boxed();
     interceptors.around(call, Box::new(handler)).boxed()
 }
@@ -250,7 +279,7 @@ pub struct ServerCall {
     /// The full method name, such as `register.Register/Read`.
     name: Cow<'static, str>,
     method: Option<&'static MethodDescriptor>,
-    /// `None` for a request stream. An error if the method is unknown or the request cannot be decoded.
+    /// `None` for a request stream. An error if the method is unknown, or the request is refused or cannot be decoded.
     request: Result<Option<AnyMessage>, Status>,
 }
 
@@ -300,7 +329,7 @@ impl ServerCall {
         self.context.set_parent(parent);
     }
 
-    /// Returns the request, or `None` if it cannot be decoded or the method is unknown or client-streaming.
+    /// Returns the request, or `None` if it was refused or cannot be decoded, or if the method is unknown or client-streaming.
     pub fn request(&self) -> Option<&AnyMessage> {
         self.request.as_ref().ok()?.as_ref()
     }

@@ -2,6 +2,8 @@
 
 mod context;
 mod interceptor;
+#[cfg(feature = "_tls-any")]
+mod per_identity;
 mod reply;
 mod run;
 mod shared;
@@ -13,6 +15,8 @@ mod timing;
 pub use context::Context;
 pub(crate) use interceptor::{Interceptors, UNKNOWN, intercepted, intercepted_streaming};
 pub use interceptor::{Next, ServerCall, ServerInterceptor};
+#[cfg(feature = "_tls-any")]
+pub(crate) use per_identity::HandlersPerIdentity;
 pub use reply::ReplySink;
 pub(crate) use reply::{
     ReplyEncoder, ReplyStream, ResponseSink, failure, reply, reply_budget_exceeded,

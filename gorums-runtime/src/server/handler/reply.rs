@@ -174,7 +174,7 @@ impl ReplyStream {
         let handler = handle(ResponseSink {
             replies: sender.clone(),
             unread: Arc::clone(&quota.unread),
-            max: shared.max_message_size,
+            max: shared.max_message_size.for_replies(context.method()),
         });
         let handler = shared.count_if_cancelled(&context, handler);
         let handler = guarded(context.method(), handler);

@@ -90,6 +90,8 @@ impl StreamLimits {
     /// stalls at that limit too, it rises by the number of handlers that have made calls themselves. Otherwise the handlers
     /// of two peers could deadlock waiting for each other. This applies only to clients that serve calls, such as members
     /// of a system.
+    ///
+    /// Each lane of a client is a stream of its own. With TLS, `Server::max_handlers_per_identity` limits them together.
     pub fn handlers(mut self, handlers: usize) -> Self {
         self.handlers = handlers.max(1);
         self

@@ -12,7 +12,9 @@ use super::groups::{Groups, Replicas};
 use crate::observe::telemetry::handler_failed;
 use crate::rpc::{AnyMessage, Method, MethodDescriptor};
 use crate::server::grpc::{PlainHandler, WithReply};
-use crate::server::handler::{Context, ReplySink, guarded, intercepted, intercepted_streaming};
+use crate::server::handler::{
+    Context, Interceptors, ReplySink, guarded, intercepted, intercepted_streaming,
+};
 use crate::server::request::decode_catching_panic;
 use crate::server::stream::{MakeHandler, one_way_factory, streaming_factory, two_way_factory};
 use crate::util::debug_fields;
@@ -96,13 +98,19 @@ impl<T: Send + Sync + 'static> Handlers<T> {
             PlainHandler::OneWayStream(Arc::new(move |context, input, interceptors, failures| {
                 let (handler, interceptors) = (handler.clone(), interceptors.cloned());
                 async move {
+                    if let Err(refusal) = Interceptors::admit(interceptors.as_ref(), &context) {
+                        // The interceptors see the refusal as one call.
+                        let (chain, request) = (interceptors.as_ref(), || Err(refusal.clone()));
+                        let refused = intercepted::<M, (), _>(chain, context, request, handler);
+                        return Err(refused.await.err().unwrap_or(refusal));
+                    }
                     let mut requests = input.decode::<M>();
                     while let Some(request) = requests.message().await? {
                         let (interceptors, context) = (interceptors.as_ref(), context.clone());
                         let future = intercepted::<M, (), _>(
                             interceptors,
                             context,
-                            Ok(request),
+                            || Ok(request),
                             handler.clone(),
                         );
                         // A panic or rejection must not lose the following requests.
@@ -144,7 +152,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
                 intercepted::<M, (), _>(
                     interceptors,
                     context,
-                    decode_catching_panic::<M>(input),
+                    || decode_catching_panic::<M>(input),
                     handler,
                 )
             }));
@@ -219,7 +227,7 @@ where
     Fut: Future<Output = Result<R, Status>> + Send + 'static,
 {
     Arc::new(move |context, input, interceptors| {
-        let request = decode_catching_panic::<M>(input);
+        let request = || decode_catching_panic::<M>(input);
         let future = intercepted::<M, R, _>(interceptors, context, request, handler.clone());
         future.map_ok(move |it| AnyMessage::new(reply(it))).boxed()
     })

@@ -172,8 +172,9 @@ impl Replica {
         };
         let shared = Arc::clone(&self.shared);
         let answer = handler.answer(method, request, self.options, &shared);
+        let limit = shared.max_message_size.for_requests(method);
         Box::pin(async move {
-            let answer = name_limit(answer.await, shared.max_message_size);
+            let answer = name_limit(answer.await, limit);
             let mut response = limit_response(&shared, peer, answer);
             shared.members.add_identity(response.headers_mut());
             shared.instance.add_to(response.headers_mut());

@@ -475,11 +475,12 @@ impl Session {
             meter,
             ..
         } = self.methods.at(request.method);
+        let limit = self.shared.max_message_size;
         let encoder = ReplyEncoder {
             number: request.number,
             deadline: request.deadline,
             method,
-            max_message_size: self.shared.max_message_size,
+            max_message_size: limit.for_replies(method),
             extended: self.extended,
         };
         let size = payload.bytes().len();
@@ -493,7 +494,7 @@ impl Session {
                 return reply(&self.queue, &head.encode_empty()?, ReplyTo::default());
             }
             self.shared.meter.refuse_unknown();
-        } else if let Err(status) = self.shared.max_message_size.check("request", size) {
+        } else if let Err(status) = limit.for_requests(method).check("request", size) {
             meter.refuse(&status);
             return encoder.refuse(&status, &self.queue);
         }

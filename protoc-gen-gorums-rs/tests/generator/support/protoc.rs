@@ -21,6 +21,8 @@ pub(crate) fn protoc(directory: &Path, arguments: impl IntoIterator<Item = Strin
         let proto = directory.join("gorums.proto");
         fs::write(proto, protoc_gen_gorums_rs::GORUMS_PROTO).expect("a writable directory");
     }
+    let limits = gorums.path().join("gorums_limits.proto");
+    fs::write(limits, protoc_gen_gorums_rs::GORUMS_LIMITS_PROTO).expect("a writable directory");
     Command::new(protoc)
         .args([directory, gorums.path(), &google].map(|path| format!("-I{}", path.display())))
         .args(arguments)

@@ -1,0 +1,293 @@
+//! Calls that run a user's future for each node.
+
+use std::any::Any;
+use std::future::poll_fn;
+
+use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
+use gorums_quorum::QuorumSystem;
+use tonic::Status;
+
+use super::decide::{Decided, Outstanding};
+use super::ending::{
+    AllReplies, Decision, Ending, FirstReply, MatchingReplies, QuorumOf, Threshold,
+};
+use super::error::QuorumCallError;
+use super::not_a_future::not_a_future;
+use super::quorum::QuorumCallHandle;
+use super::replies::Replies;
+use super::rest::Rest;
+use super::running::{Plan, RunningCall};
+use super::stub::{Caller, NodeCaller};
+use crate::client::configuration::Configuration;
+use crate::client::fan_out::{CallKind, CallScope, FanOut, Recipients, UserFuture};
+use crate::client::node_state::NodeError;
+use crate::client::options::{CallOptions, option_methods};
+use crate::rpc::status::may_be_handled;
+use crate::rpc::{MethodDescriptor, NodeId};
+use crate::util::debug_fields;
+
+/// A call that runs a future of yours for each node, and treats its result as that node's reply. Choose how to
+/// aggregate the results, then await the call.
+///
+/// Created by the method `each` of a generated configuration. Use it when a node needs several steps, such as a repair
+/// before a second attempt, or a timeout per attempt:
+///
+/// ```no_run
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # use register::ReadRequest;
+/// # async fn example(
+/// #     register: register::register_gorums::RegisterConfiguration,
+/// # ) -> Result<(), gorums_runtime::errors::QuorumCallError> {
+/// use gorums_runtime::tonic::Code;
+///
+/// let states = register.each(async |node| match node.read(ReadRequest {}).await {
+///     Err(error) if error.code() == Code::NotFound => Ok(None),
+///     reply => reply.map(Some),
+/// });
+/// let newest = states.majority().await?.take_max_by_key(|state| Some(state.as_ref()?.timestamp));
+/// # Ok(())
+/// # }
+/// ```
+///
+/// The closure is cloned for each node, so capture large values in an `Arc`. Its error is a [`NodeError`], a `Status` or
+/// anything else that converts into one. A panic fails only that node.
+///
+/// The deadline, cancellation, stragglers and shutdown are those of a [`QuorumCall`](crate::QuorumCall). A straggler runs
+/// all its remaining steps in a background task, so bound its loops or give the call a timeout. Metrics and spans name the
+/// call `package.Service/each`.
+///
+/// The node's handle has the call's options and deadline, and does not keep the node connected. Interceptors, retries and
+/// admission control apply to the calls on that handle. All nodes are contacted, even if the options are thrifty.
+#[must_use = "a call does nothing until you choose how to aggregate its replies"]
+pub struct EachCall<T> {
+    method: &'static MethodDescriptor,
+    configuration: Configuration,
+    options: CallOptions,
+    steps: Steps<T>,
+}
+
+/// Factory for a node's steps.
+type Steps<T> = Box<dyn Fn(NodeCaller) -> UserFuture<T> + Send>;
+
+impl<T: Send + Sync + 'static> EachCall<T> {
+    /// Creates a call to every node of `caller`. Used by generated code.
+    #[doc(hidden)]
+    pub fn new<Q, F, E>(
+        caller: &Caller<Q>,
+        method: &'static MethodDescriptor,
+        steps: impl FnOnce(NodeCaller) -> F + Clone + Send + 'static,
+    ) -> Self
+    where
+        F: Future<Output = Result<T, E>> + Send + 'static,
+        E: Into<Status> + 'static,
+    {
+        let steps = move |node: NodeCaller| {
+            let (id, steps) = (node.as_node().id(), steps.clone());
+            async move { steps(node).await.map_err(|error| failure(id, error)) }.boxed()
+        };
+        Self {
+            method,
+            configuration: caller.configuration(),
+            options: caller.options().clone(),
+            steps: Box::new(steps),
+        }
+    }
+
+    option_methods!(each T, options);
+
+    /// Waits for the first successful result.
+    pub fn first(self) -> EachQuorumCall<T, T> {
+        self.decided_by(FirstReply)
+    }
+
+    /// Waits for results from more than half of the configuration's nodes.
+    pub fn majority(self) -> EachQuorumCall<T> {
+        let majority = Threshold::majority(&self.configuration);
+        self.decided_by(majority)
+    }
+
+    /// Waits for results from all nodes.
+    pub fn all(self) -> EachQuorumCall<T> {
+        self.decided_by(AllReplies)
+    }
+
+    /// Waits for results from `nodes` nodes. A threshold of 0 is treated as 1.
+    pub fn threshold(self, nodes: usize) -> EachQuorumCall<T> {
+        self.decided_by(Threshold::of(nodes))
+    }
+
+    /// Waits for results from a quorum of `system`. See [`AggregateCall::quorum_of`](crate::AggregateCall::quorum_of).
+    pub fn quorum_of<S>(self, system: &S) -> EachQuorumCall<T>
+    where
+        S: QuorumSystem<Node = NodeId> + Clone + Send + 'static,
+    {
+        self.decided_by(QuorumOf(system.clone()))
+    }
+
+    /// Waits for results with equal keys from a quorum of `system`. See
+    /// [`AggregateCall::matching`](crate::AggregateCall::matching).
+    pub fn matching<S, K>(
+        self,
+        system: &S,
+        key: impl FnMut(&T) -> K + Send + 'static,
+    ) -> EachQuorumCall<T>
+    where
+        S: QuorumSystem<Node = NodeId> + Clone + Send + 'static,
+        K: Eq + Send + 'static,
+    {
+        let matching = MatchingReplies::new(system, key, &self.configuration);
+        self.decided_by(matching)
+    }
+
+    /// Uses `decide` as the quorum function. See [`AggregateCall::quorum`](crate::AggregateCall::quorum).
+    pub fn quorum<O: Send + 'static>(
+        self,
+        decide: impl Fn(&mut Replies<T>) -> Option<O> + Send + 'static,
+    ) -> EachQuorumCall<T, O> {
+        self.decided_by(Decision(decide))
+    }
+
+    fn decided_by<E>(self, ending: E) -> EachQuorumCall<T, E::Output>
+    where
+        E: Ending<T> + Send + 'static,
+    {
+        EachQuorumCall {
+            call: self,
+            ending: Box::new(ending),
+        }
+    }
+}
+
+debug_fields!([T] EachCall<T>, |it| {
+    method: it.method.full_name(),
+    configuration: it.configuration.id(),
+    options: it.options,
+});
+
+/// Converts the error of the steps for `node`. The error of a call to that node keeps its status, with any details.
+fn failure<E: Into<Status> + 'static>(node: NodeId, error: E) -> Status {
+    let own = (&error as &dyn Any).downcast_ref::<NodeError>();
+    let status = match own.filter(|error| error.node_id() == node) {
+        Some(own) => own.status().clone(),
+        None => error.into(),
+    };
+    if may_be_handled(&status) {
+        return status;
+    }
+    // The node may have handled an earlier step.
+    Status::new(status.code(), status.message())
+}
+
+/// An [`EachCall`] with an aggregation, whose result is an `O`. Configure it, then await it.
+///
+/// # Cancel safety
+///
+/// Dropping an undecided call drops the future of every node.
+#[must_use = "a call does nothing until it is awaited"]
+pub struct EachQuorumCall<T, O = Replies<T>> {
+    call: EachCall<T>,
+    ending: BoxEnding<T, O>,
+}
+
+type BoxEnding<T, O> = Box<dyn Ending<T, Output = O> + Send>;
+
+impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
+    option_methods!(each T, call.options);
+
+    /// Also returns the nodes whose results the aggregation saw.
+    ///
+    /// # Errors
+    ///
+    /// Fails in the same cases as awaiting the call.
+    pub async fn with_node_ids(self) -> Result<Decided<O>, QuorumCallError> {
+        let mut call = self.begin()?;
+        let (value, nodes) = poll_fn(|cx| call.poll_outcome(cx)).await?;
+        let node_ids = nodes.into_vec();
+        Ok(Decided { value, node_ids })
+    }
+
+    /// Runs the call, and returns its result together with a stream of the remaining results. See
+    /// [`QuorumCall::with_rest`](crate::QuorumCall::with_rest).
+    ///
+    /// # Errors
+    ///
+    /// Fails in the same cases as awaiting the call.
+    pub async fn with_rest(self) -> Result<(O, Rest<T>), QuorumCallError> {
+        self.begin()?.run_with_rest().await
+    }
+
+    /// Starts the call immediately and returns a handle to its result.
+    pub fn start(self) -> QuorumCallHandle<O> {
+        let (method, tasks) = (self.call.method, self.call.configuration.tasks());
+        let runtime = tasks.runtime().clone();
+        QuorumCallHandle::spawn(*method, self.with_node_ids().boxed(), &runtime)
+    }
+
+    fn begin(self) -> Result<RunningCall<BoxEnding<T, O>>, QuorumCallError> {
+        let EachCall {
+            method,
+            configuration,
+            mut options,
+            steps,
+        } = self.call;
+        options.thrifty = None;
+        let configuration = configuration.prepare_call(method, &mut options);
+        let kind = CallKind::Quorum(&configuration);
+        let mut scope = CallScope::new(method, kind, &options);
+        let _span = scope.enter();
+        scope
+            .admit_steps(kind, &options)
+            .map_err(|it| QuorumCallError::rejected(method.full_name(), &it, kind))?;
+        let nodes = configuration.nodes().map(|node| node.for_steps());
+        let inherited = options.for_steps(scope.deadline);
+        let steps = nodes.map(|node| steps(NodeCaller::new(node).with_options(inherited.clone())));
+        let steps = steps.collect();
+        RunningCall::start(self.ending, configuration, options, |nodes, options| {
+            FanOut::with_steps(method, nodes, options, scope, steps)
+        })
+    }
+}
+
+impl<T: Send + Sync + 'static> EachQuorumCall<T> {
+    option_methods!(grace call.options);
+}
+
+impl<T: Send + Sync + 'static, O: Send + 'static> IntoFuture for EachQuorumCall<T, O> {
+    type Output = Result<O, QuorumCallError>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        self.with_node_ids().map_ok(|it| it.value).boxed()
+    }
+}
+
+not_a_future!(EachQuorumCall<T, O>, T, O);
+
+debug_fields!([T, O] EachQuorumCall<T, O>, |it| (it.call));
+
+impl<T: Send + Sync + 'static, O> Plan for Box<dyn Ending<T, Output = O> + Send + '_> {
+    type Reply = T;
+    type Output = O;
+
+    /// Does nothing, because the steps start with the fan-out.
+    fn contact(&mut self, _: &mut FanOut<T>, _: Recipients<'_>) -> Vec<NodeId> {
+        Vec::new()
+    }
+
+    fn decide(&self, replies: &mut Replies<T>) -> Option<O> {
+        (**self).decide(replies)
+    }
+
+    fn is_complete(&self, replies: &mut Replies<T>) -> Option<bool> {
+        (**self).is_complete(replies)
+    }
+
+    fn reachable(&self, replies: &Replies<T>, rest: &Outstanding<'_>) -> bool {
+        (**self).reachable(replies, rest)
+    }
+
+    fn selects_replies(&self) -> bool {
+        (**self).selects_replies()
+    }
+}

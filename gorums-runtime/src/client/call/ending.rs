@@ -1,0 +1,225 @@
+//! The built-in endings of a call, which decide it without a quorum spec.
+
+use gorums_quorum::{Matching, NodeSet, QuorumSystem, Verdict};
+
+use super::decide::Outstanding;
+use super::replies::Replies;
+use crate::client::configuration::Configuration;
+use crate::rpc::NodeId;
+use crate::util::{Mutex, debug_fields};
+
+/// A rule that ends a call with replies of type `R`. [`Decide`](super::Decide) describes its items.
+pub(super) trait Ending<R> {
+    type Output;
+
+    fn decide(&self, replies: &mut Replies<R>) -> Option<Self::Output>;
+
+    fn is_complete(&self, _: &mut Replies<R>) -> Option<bool> {
+        None
+    }
+
+    fn reachable(&self, _: &Replies<R>, _: &Outstanding<'_>) -> bool {
+        true
+    }
+
+    fn selects_replies(&self) -> bool {
+        false
+    }
+}
+
+/// Takes all replies if `ending` has enough of them.
+fn take_complete<R>(ending: &impl Ending<R>, replies: &mut Replies<R>) -> Option<Replies<R>> {
+    ending
+        .is_complete(replies)?
+        .then(|| std::mem::take(replies))
+}
+
+/// The aggregation of [`AggregateCall::first`](crate::AggregateCall::first).
+#[derive(Clone, Copy, Debug)]
+pub struct FirstReply;
+
+impl<R> Ending<R> for FirstReply {
+    type Output = R;
+
+    fn decide(&self, replies: &mut Replies<R>) -> Option<R> {
+        replies.take_first()
+    }
+}
+
+/// The aggregation of [`AggregateCall::threshold`](crate::AggregateCall::threshold) and
+/// [`AggregateCall::majority`](crate::AggregateCall::majority).
+#[derive(Clone, Copy, Debug)]
+pub struct Threshold(pub(super) usize);
+
+impl Threshold {
+    pub(super) fn of(replies: usize) -> Self {
+        Self(replies.max(1))
+    }
+
+    pub(super) fn majority(nodes: &Configuration) -> Self {
+        Self(nodes.size() / 2 + 1)
+    }
+}
+
+impl<R> Ending<R> for Threshold {
+    type Output = Replies<R>;
+
+    fn decide(&self, replies: &mut Replies<R>) -> Option<Replies<R>> {
+        take_complete(self, replies)
+    }
+
+    fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
+        Some(replies.reaches_threshold(self.0))
+    }
+
+    fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
+        replies.replied() + rest.nodes() >= self.0
+    }
+}
+
+/// The aggregation of [`AggregateCall::all`](crate::AggregateCall::all).
+#[derive(Clone, Copy, Debug)]
+pub struct AllReplies;
+
+impl<R> Ending<R> for AllReplies {
+    type Output = Replies<R>;
+
+    fn decide(&self, replies: &mut Replies<R>) -> Option<Replies<R>> {
+        take_complete(self, replies)
+    }
+
+    fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
+        Some(replies.reaches_threshold(replies.asked()))
+    }
+
+    fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
+        replies.replied() + rest.nodes() >= replies.asked()
+    }
+}
+
+/// The aggregation of [`AggregateCall::quorum_of`](crate::AggregateCall::quorum_of).
+#[derive(Clone, Debug)]
+pub struct QuorumOf<S>(pub(super) S);
+
+impl<R, S: QuorumSystem<Node = NodeId>> Ending<R> for QuorumOf<S> {
+    type Output = Replies<R>;
+
+    fn decide(&self, replies: &mut Replies<R>) -> Option<Replies<R>> {
+        take_complete(self, replies)
+    }
+
+    fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
+        Some(replies.form(&self.0))
+    }
+
+    fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
+        let mut lost = positions(&self.0, rest.lost().iter().copied());
+        lost.subtract(&positions(&self.0, replies.node_ids()));
+        self.0.is_quorum_without(&lost)
+    }
+}
+
+/// Returns the positions of those `nodes` that belong to `system`.
+fn positions(
+    system: &impl QuorumSystem<Node = NodeId>,
+    nodes: impl Iterator<Item = NodeId>,
+) -> NodeSet {
+    let universe = system.universe();
+    nodes.filter_map(|node| universe.position(&node)).collect()
+}
+
+/// The aggregation of [`AggregateCall::quorum`](crate::AggregateCall::quorum).
+#[derive(Clone)]
+pub struct Decision<F>(pub(super) F);
+
+debug_fields!([F] Decision<F>, |_| {});
+
+impl<R, T, F: Fn(&mut Replies<R>) -> Option<T>> Ending<R> for Decision<F> {
+    type Output = T;
+
+    fn decide(&self, replies: &mut Replies<R>) -> Option<T> {
+        self.0(replies)
+    }
+}
+
+/// The aggregation of [`AggregateCall::matching`](crate::AggregateCall::matching).
+pub struct MatchingReplies<S, K, F> {
+    system: S,
+    /// The nodes of the system that are not in the call's configuration.
+    absent: NodeSet,
+    state: Mutex<MatchingState<S, K, F>>,
+}
+
+struct MatchingState<S, K, F> {
+    key: F,
+    groups: Matching<S, K>,
+    /// The number of replies already added to `groups`.
+    counted: usize,
+    /// The position of the node that completed the first quorum. Disjoint quorums may form during a grace period.
+    winner: Option<usize>,
+}
+
+debug_fields!([S, K, F] MatchingReplies<S, K, F>, |_| {});
+
+impl<S: QuorumSystem<Node = NodeId> + Clone, K: Eq, F> MatchingReplies<S, K, F> {
+    pub(super) fn new(system: &S, key: F, nodes: &Configuration) -> Self {
+        let mut absent = system.universe().all();
+        absent.subtract(&positions(system, nodes.nodes().map(|node| node.id())));
+        Self {
+            system: system.clone(),
+            absent,
+            state: Mutex::new(MatchingState {
+                key,
+                groups: Matching::new(system.clone()),
+                counted: 0,
+                winner: None,
+            }),
+        }
+    }
+}
+
+impl<R, S, K, F> Ending<R> for MatchingReplies<S, K, F>
+where
+    S: QuorumSystem<Node = NodeId>,
+    K: Eq,
+    F: FnMut(&R) -> K,
+{
+    type Output = Replies<R>;
+
+    fn decide(&self, replies: &mut Replies<R>) -> Option<Replies<R>> {
+        self.is_complete(replies);
+        let (state, universe) = (self.state.lock(), self.system.universe());
+        let winner = state.winner?;
+        let (_, agreeing) = state.groups.groups().find(|it| it.1.contains(winner))?;
+        replies.assess_outage(&self.system);
+        let agrees = |node| {
+            universe
+                .position(&node)
+                .is_some_and(|it| agreeing.contains(it))
+        };
+        Some(replies.take_from(agrees))
+    }
+
+    fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
+        let state = &mut *self.state.lock();
+        for (node, reply) in replies.iter().skip(state.counted) {
+            if state.groups.add(&node, (state.key)(reply)).is_some() {
+                state.winner = state.winner.or(self.system.universe().position(&node));
+            }
+        }
+        state.counted = replies.len();
+        let is_complete = state.winner.is_some();
+        replies.set_disagreement((!is_complete).then(|| state.groups.groups().count()));
+        Some(is_complete)
+    }
+
+    fn reachable(&self, _: &Replies<R>, rest: &Outstanding<'_>) -> bool {
+        let mut lost = positions(&self.system, rest.lost().iter().copied());
+        lost.extend_from(&self.absent);
+        self.state.lock().groups.verdict(&lost) != Verdict::Impossible
+    }
+
+    fn selects_replies(&self) -> bool {
+        true
+    }
+}

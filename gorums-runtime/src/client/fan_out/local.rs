@@ -1,0 +1,159 @@
+//! The user's futures that a call runs for its nodes: the steps of `each`, and the verification of replies.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::task_tracker::TaskTrackerToken;
+use tonic::Status;
+
+use super::in_flight::Arrival;
+use super::target::Target;
+use crate::client::node::Node;
+use crate::client::options::Verifier;
+use crate::rpc::Deadline;
+use crate::util::{Panicked, catch_panic_async};
+
+/// A user's future for one node.
+pub(crate) type UserFuture<R> = BoxFuture<'static, Result<R, Status>>;
+
+/// The user's futures of one call. Each node has at most one at a time.
+pub(super) struct LocalFutures<R> {
+    verifier: Option<Arc<Verifier<R>>>,
+    running: FuturesUnordered<LocalFuture<R>>,
+    /// Cancelled when the manager closes.
+    closed: CancellationToken,
+    /// Indexed like the nodes of the call. They keep a shutdown waiting between a node's reply and its next future.
+    standby: Vec<Option<TaskTrackerToken>>,
+}
+
+/// The purpose of a user's future.
+#[derive(Clone, Copy)]
+pub(super) enum Stage {
+    Steps,
+    /// The verification of the result of the steps.
+    VerifyResult,
+    VerifyReply(Arrival),
+}
+
+struct LocalFuture<R> {
+    index: usize,
+    stage: Stage,
+    /// `None` once it is cancelled.
+    future: Option<UserFuture<R>>,
+}
+
+impl<R: Send + 'static> LocalFutures<R> {
+    #[cold]
+    pub(super) fn new(verifier: Option<Arc<Verifier<R>>>, target: &Target) -> Box<Self> {
+        let standby = target
+            .nodes()
+            .iter()
+            .map(|node| node.info().drain.track_standby());
+        Box::new(Self {
+            verifier,
+            running: FuturesUnordered::new(),
+            closed: target.tasks().closed().clone(),
+            standby: standby.collect(),
+        })
+    }
+
+    pub(super) fn verifies(&self) -> bool {
+        self.verifier.is_some()
+    }
+
+    /// Starts to verify the reply of the `node` at `index`.
+    pub(super) fn verify(&mut self, index: usize, node: &Node, stage: Stage, reply: R) {
+        let verifier = self.verifier.as_ref().expect("the caller has checked");
+        self.start(index, node, stage, verifier.0(node.id(), reply));
+    }
+
+    /// Runs `future` until the manager closes. A shutdown counts it as a call to `node`. A panic fails only that node,
+    /// because a lying node may have provoked it.
+    pub(super) fn start(&mut self, index: usize, node: &Node, stage: Stage, future: UserFuture<R>) {
+        let drain = self.standby[index]
+            .as_ref()
+            .map(|_| node.info().drain.track_call());
+        let closed = self.closed.clone();
+        let future = async move {
+            let _drain = drain;
+            let panicked = |it: Panicked| Err(Status::internal(it.to_string()));
+            tokio::select! {
+                biased;
+                result = catch_panic_async(future) => result.unwrap_or_else(panicked),
+                () = closed.cancelled() => Err(Status::unavailable("the manager is closed")),
+            }
+        };
+        self.running.push(LocalFuture {
+            index,
+            stage,
+            future: Some(future.boxed()),
+        });
+    }
+
+    /// Polls for the next future that completes, and returns it with its node's index.
+    pub(super) fn poll_next(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<(usize, Stage, Result<R, Status>)> {
+        loop {
+            match ready!(self.running.poll_next_unpin(cx)) {
+                Some(Some(completed)) => return Poll::Ready(completed),
+                Some(None) => {}
+                None => return Poll::Pending,
+            }
+        }
+    }
+
+    /// Lets a shutdown proceed without the node at `index`.
+    pub(super) fn release(&mut self, index: usize) {
+        self.standby[index] = None;
+    }
+
+    /// Cancels the futures of the nodes that have ended.
+    pub(super) fn cancel_ended(&mut self, has_ended: impl Fn(usize) -> bool) {
+        for local in self.running.iter_mut().filter(|it| has_ended(it.index)) {
+            local.future = None;
+        }
+        for index in (0..self.standby.len()).filter(|index| has_ended(*index)) {
+            self.release(index);
+        }
+    }
+
+    /// Returns the unfinished futures, each with its node's index.
+    pub(super) fn into_unfinished(self) -> impl Iterator<Item = (usize, Stage, UserFuture<R>)> {
+        let running = self.running.into_iter();
+        running.filter_map(|it| Some((it.index, it.stage, it.future?)))
+    }
+}
+
+/// Lets a node's steps continue as a straggler.
+pub(super) fn detach<R: 'static>(
+    steps: UserFuture<R>,
+    node: &Node,
+    deadline: Deadline,
+    decided_at: Option<Instant>,
+) {
+    let (reporter, since) = (node.without_guard(), Instant::now());
+    let report = move |status| drop(reporter.info().fail(since, status));
+    node.stragglers()
+        .push(steps.map(drop), deadline, decided_at, report);
+}
+
+impl<R> Future for LocalFuture<R> {
+    /// `None` if the future was cancelled.
+    type Output = Option<(usize, Stage, Result<R, Status>)>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let Some(future) = &mut self.future else {
+            return Poll::Ready(None);
+        };
+        let result = ready!(future.poll_unpin(cx));
+        Poll::Ready(Some((self.index, self.stage, result)))
+    }
+}

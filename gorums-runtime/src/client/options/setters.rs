@@ -1,0 +1,139 @@
+//! The option setters of call builders.
+
+/// Defines the option setters of a call builder. `$options` is the path of its `CallOptions` field.
+macro_rules! option_methods {
+    (grace $($options:tt)+) => {
+        /// Collects further responses for a while after the call is decided, or after it can no longer succeed.
+        ///
+        /// `length` receives the call's duration so far, and returns the length of this grace period. The period ends early
+        /// when all nodes have responded, at the deadline, and when the parent call is cancelled or the manager closes. It
+        /// never changes whether the call succeeds.
+        ///
+        /// The result then includes the further replies, or for `matching`, those that agree. An error includes the further
+        /// [errors](crate::errors::QuorumCallError::agreed_cause) too. A thrifty call contacts no further nodes once it is
+        /// decided. With `first` or a quorum function, the call returns as soon as it is decided.
+        pub fn grace(
+            mut self,
+            length: impl Fn(std::time::Duration) -> std::time::Duration + Send + Sync + 'static,
+        ) -> Self {
+            self.$($options)+.extras_mut().grace = Some(std::sync::Arc::new(length));
+            self
+        }
+    };
+    (ending $reply:ty, $is_unary:expr, $($options:tt)+) => {
+        /// Cancels the remaining requests once the call is decided. See
+        /// [`CallOptions::cancel_rest`](crate::CallOptions::cancel_rest).
+        pub fn cancel_rest(mut self) -> Self {
+            self.$($options)+ = self.$($options)+.cancel_rest();
+            self
+        }
+
+        /// Runs the quorum function after each failure too, even before the first reply. See
+        /// [`CallOptions::observe_failures`](crate::CallOptions::observe_failures).
+        pub fn observe_failures(mut self) -> Self {
+            self.$($options)+ = self.$($options)+.observe_failures();
+            self
+        }
+
+        /// Counts a reply only if the async closure `check` accepts it. Otherwise its node fails with the closure's error.
+        ///
+        /// The closure is cloned and run once per reply, so capture large values in an `Arc`. The checks of different nodes
+        /// run concurrently in the call's task; use `spawn_blocking` for those that compute for long. The deadline applies
+        /// to them. A decided call drops the unfinished checks, and does not check later replies unless `with_rest` yields
+        /// them. A panic fails only that node.
+        ///
+        /// A rejected reply is not retried. It appears among the call's errors and the manager's
+        /// [`node_errors`](crate::Manager::node_errors), and a thrifty call replaces and demotes its node. Interceptors see
+        /// the outcome of the check. Several checks run in the order in which they were added.
+        ///
+        /// This method does not compile if the nodes stream their replies. The [guide](crate::guide::certificates) has an
+        /// example.
+        pub fn verify(
+            mut self,
+            check: impl AsyncFnOnce(crate::NodeId, &$reply) -> Result<(), tonic::Status>
+            + for<'a> crate::calls::Verify<'a, $reply>,
+        ) -> Self {
+            const { assert!($is_unary, "`verify` needs a method with one reply per node") }
+            self.$($options)+.extras_mut().add_verifier(check);
+            self
+        }
+    };
+    (each $reply:ty, $($options:tt)+) => {
+        option_methods!(any $($options)+);
+        option_methods!(ending $reply, true, $($options)+);
+    };
+    (decided $($options:tt)+) => {
+        option_methods!(method $($options)+);
+        option_methods!(ending M::Reply, !M::DESCRIPTOR.streams_replies(), $($options)+);
+
+        /// Contacts a single quorum first, and other nodes only on failure or delay; see
+        /// [`Thrifty`](crate::Thrifty).
+        ///
+        /// It compiles only for methods with `option idempotency_level = NO_SIDE_EFFECTS` or `IDEMPOTENT` in their proto.
+        pub fn with_thrifty(self, thrifty: &crate::Thrifty) -> Self
+        where
+            M: crate::rpc::Idempotent,
+        {
+            self.thrifty(thrifty)
+        }
+
+        /// Like `with_thrifty`, but checks idempotency at run time.
+        #[doc(hidden)]
+        pub fn thrifty(mut self, thrifty: &crate::Thrifty) -> Self {
+            self.$($options)+ = self.$($options)+.with_thrifty(thrifty);
+            self
+        }
+    };
+    (method $($options:tt)+) => {
+        option_methods!(any $($options)+);
+
+        /// Retries failed requests to individual nodes. See [`Retry`](crate::Retry).
+        ///
+        /// This compiles only for methods that are declared idempotent.
+        pub fn with_retry(mut self, retry: crate::Retry) -> Self
+        where
+            M: crate::rpc::Idempotent,
+        {
+            self.$($options)+ = self.$($options)+.with_retry(retry);
+            self
+        }
+    };
+    (any $($options:tt)+) => {
+        /// Fails the call with `DeadlineExceeded` if it has not ended `timeout` after its start.
+        /// See [`CallOptions::with_timeout`](crate::CallOptions::with_timeout).
+        pub fn with_timeout(mut self, timeout: std::time::Duration) -> Self {
+            self.$($options)+ = self.$($options)+.with_timeout(timeout);
+            self
+        }
+
+        /// Adds `metadata` to the request. Its entries replace the handle's entries with the same
+        /// key.
+        pub fn with_metadata(mut self, metadata: tonic::metadata::MetadataMap) -> Self {
+            self.$($options)+ = self.$($options)+.with_metadata(metadata);
+            self
+        }
+
+        /// Sends the call on a separate connection. See
+        /// [`CallOptions::with_lane`](crate::CallOptions::with_lane).
+        pub fn with_lane(mut self, lane: &'static str) -> Self {
+            self.$($options)+ = self.$($options)+.with_lane(lane);
+            self
+        }
+
+        /// Detaches a nested call from its parent's deadline and cancellation. See
+        /// [`CallOptions::independent`](crate::CallOptions::independent).
+        pub fn independent(mut self) -> Self {
+            self.$($options)+ = self.$($options)+.independent();
+            self
+        }
+
+        /// Exempts the call from admission control. See
+        /// [`CallOptions::never_shed`](crate::CallOptions::never_shed).
+        pub fn never_shed(mut self) -> Self {
+            self.$($options)+ = self.$($options)+.never_shed();
+            self
+        }
+    };
+}
+
+pub(crate) use option_methods;

@@ -1,0 +1,54 @@
+//! A limit that applies to each proved identity.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+
+use tokio::sync::Semaphore;
+
+use super::certificate::PeerCertificate;
+use crate::rpc::NodeId;
+use crate::util::Mutex;
+
+/// A semaphore for each identity that holds or awaits a permit.
+#[derive(Debug)]
+pub(crate) struct IdentityQuota {
+    max: usize,
+    semaphores: Mutex<HashMap<Identity, Weak<Semaphore>>>,
+}
+
+#[derive(Debug, Hash, PartialEq, Eq)]
+enum Identity {
+    Node(NodeId),
+    PublicKey(Vec<u8>),
+}
+
+impl IdentityQuota {
+    pub(crate) fn new(max: usize) -> Self {
+        Self {
+            max: max.clamp(1, Semaphore::MAX_PERMITS),
+            semaphores: Mutex::default(),
+        }
+    }
+
+    pub(super) fn max(&self) -> usize {
+        self.max
+    }
+
+    /// Returns the semaphore of the node id that `certificate` proves, or else of its public key.
+    pub(crate) fn of(&self, certificate: &PeerCertificate) -> Arc<Semaphore> {
+        let identity = match certificate.node_id() {
+            Some(id) => Identity::Node(id),
+            None => Identity::PublicKey(certificate.public_key().to_vec()),
+        };
+        let mut semaphores = self.semaphores.lock();
+        if let Some(semaphore) = semaphores.get(&identity).and_then(Weak::upgrade) {
+            return semaphore;
+        }
+        if semaphores.len() == semaphores.capacity() {
+            semaphores.retain(|_, it| it.strong_count() > 0);
+        }
+        let semaphore = Arc::new(Semaphore::new(self.max));
+        semaphores.insert(identity, Arc::downgrade(&semaphore));
+        semaphore
+    }
+}

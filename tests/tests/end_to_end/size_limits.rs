@@ -1,0 +1,223 @@
+//! Size limits per method, and the refusal of a call before its request is decoded.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use futures::{StreamExt, stream};
+use gorums_runtime::codegen::{Handlers, NodeCaller, Serve};
+use gorums_runtime::interceptors::{AllowedPeers, ServerInterceptor};
+use gorums_runtime::server::{ReplicaServer, Router, ServiceName};
+use gorums_runtime::{Context, Method, MethodDescriptor, NodeCall, ReplySink, Transport};
+use prost::bytes::{Buf, BufMut};
+use prost::encoding::{DecodeContext, WireType, skip_field};
+use tests::golden::size_limits::Blob;
+use tests::golden::size_limits::limited_gorums::{
+    LimitedConfiguration, LimitedNode, LimitedReplica, LimitedReplicaServer,
+};
+use tests::network::Network;
+use tests::on_both;
+use tonic::{Code, Status, Streaming};
+
+struct Echo;
+
+/// Returns a request with `data` bytes that asks for a reply with `reply_bytes`.
+fn blob(data: usize, reply_bytes: u32) -> Blob {
+    let data = vec![0; data];
+    Blob { data, reply_bytes }
+}
+
+fn reply(request: &Blob) -> Blob {
+    blob(request.reply_bytes as usize, 0)
+}
+
+impl LimitedReplica for Echo {
+    async fn both(&self, _: &Context, request: Blob) -> Result<Blob, Status> {
+        Ok(reply(&request))
+    }
+
+    async fn download(
+        &self,
+        _: &Context,
+        request: Blob,
+        replies: ReplySink<Blob>,
+    ) -> Result<(), Status> {
+        replies.send(reply(&request)).await
+    }
+
+    async fn upload(&self, _: &Context, mut requests: Streaming<Blob>) -> Result<Blob, Status> {
+        Ok(reply(&requests.message().await?.unwrap_or_default()))
+    }
+
+    async fn tell(&self, _: &Context, _: Blob) {}
+
+    async fn each(&self, _: &Context, request: Blob) -> Result<Blob, Status> {
+        Ok(reply(&request))
+    }
+}
+
+/// The method `Both` as a peer without limits declares it.
+struct Unlimited;
+
+impl Method for Unlimited {
+    type Request = Blob;
+    type Reply = Blob;
+    const PATH: &str = "/size_limits.Limited/Both";
+}
+
+impl ServiceName for Unlimited {
+    const NAME: &str = "size_limits.Limited";
+}
+
+impl Serve<Echo> for Unlimited {
+    fn add_handlers(handlers: &mut Handlers<Echo>) {
+        handlers.unary(Self, <Echo as LimitedReplica>::both);
+    }
+}
+
+async fn connect(
+    transport: Transport,
+    router: impl Into<Router>,
+) -> (Network, LimitedConfiguration, LimitedNode) {
+    let network = Network::new(transport);
+    network.serve(1, router);
+    let manager = network.manager(1).connect().await.unwrap();
+    let all = LimitedConfiguration::new(manager.configuration());
+    let one = all.node(Network::id(1)).unwrap();
+    (network, all, one)
+}
+
+#[track_caller]
+fn assert_too_large(error: &gorums_runtime::errors::NodeError, side: &str, option: &str) {
+    let text = error.to_string();
+    assert_eq!(error.code(), Code::OutOfRange, "{text}");
+    assert!(text.contains(side) && text.contains(option), "{text}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn sender_checks_the_limits_of_its_method() {
+    on_both(async |transport| {
+        let (_network, all, one) = connect(transport, LimitedReplicaServer::new(Echo)).await;
+        // Each field has a tag and a length.
+        one.both(blob(95, 197)).await.unwrap();
+        let error = one.both(blob(99, 0)).await.unwrap_err();
+        assert_too_large(&error, "client", "max_request_bytes");
+        assert!(!error.may_be_handled() || transport == Transport::Grpc);
+        let error = one.both(blob(0, 198)).await.unwrap_err();
+        assert_too_large(&error, "server", "max_reply_bytes");
+        let error = one.tell(blob(99, 0)).await.unwrap_err();
+        assert_too_large(&error, "client", "max_request_bytes");
+        let (_, streamed) = all.download(blob(0, 198)).responses().next().await.unwrap();
+        assert_too_large(&streamed.unwrap_err(), "server", "max_reply_bytes");
+        for request in [blob(99, 0), blob(0, 198)] {
+            one.upload(stream::iter([request])).await.unwrap_err();
+        }
+        one.upload(stream::iter([blob(95, 197)])).await.unwrap();
+        all.each(blob(5000, 5000)).all().await.unwrap();
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn receiver_checks_the_limits_of_a_peer_that_ignores_them() {
+    on_both(async |transport| {
+        for bytes in [300, 3 << 20] {
+            let (_network, _, one) =
+                connect(transport, ReplicaServer::<Unlimited>::new(Echo)).await;
+            let error = one.both(blob(0, bytes)).await.unwrap_err();
+            assert_too_large(&error, "client", "max_reply_bytes");
+            one.both(blob(0, 0)).await.unwrap();
+
+            let (_network, _, one) = connect(transport, LimitedReplicaServer::new(Echo)).await;
+            let caller = NodeCaller::new(one.as_node().clone());
+            let call = NodeCall::<Unlimited>::new(&caller, blob(bytes as usize, 0));
+            assert_too_large(&call.await.unwrap_err(), "server", "max_request_bytes");
+            one.both(blob(0, 0)).await.unwrap();
+        }
+    })
+    .await;
+}
+
+static DECODED_FIELDS: AtomicUsize = AtomicUsize::new(0);
+
+/// A message that counts the fields that it decodes, and the service with one method that takes it.
+#[derive(Default)]
+struct Counted;
+
+impl prost::Message for Counted {
+    fn encode_raw(&self, _: &mut impl BufMut) {}
+
+    fn merge_field(
+        &mut self,
+        tag: u32,
+        wire_type: WireType,
+        buffer: &mut impl Buf,
+        context: DecodeContext,
+    ) -> Result<(), prost::DecodeError> {
+        DECODED_FIELDS.fetch_add(1, Ordering::Relaxed);
+        skip_field(wire_type, tag, buffer, context)
+    }
+
+    fn encoded_len(&self) -> usize {
+        0
+    }
+
+    fn clear(&mut self) {}
+}
+
+impl Method for Counted {
+    type Request = Self;
+    type Reply = ();
+    const PATH: &str = Unlimited::PATH;
+}
+
+impl ServiceName for Counted {
+    const NAME: &str = Unlimited::NAME;
+}
+
+impl Serve<Echo> for Counted {
+    fn add_handlers(handlers: &mut Handlers<Echo>) {
+        async fn handle(_: &Echo, _: &Context, _: Counted) -> Result<(), Status> {
+            Ok(())
+        }
+        handlers.unary(Self, handle);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn request_of_a_refused_peer_is_not_decoded() {
+    on_both(async |transport| {
+        for (restricted, decoded) in [("size_limits.Limited", 0), ("other.Service", 1)] {
+            let router = Router::from(ReplicaServer::<Counted>::new(Echo));
+            let router = router.intercept(AllowedPeers::members().of(restricted));
+            let (_network, _, one) = connect(transport, router).await;
+            let code = one.both(blob(10, 0)).await.err().map(|it| it.code());
+            assert_eq!(code, (decoded == 0).then_some(Code::PermissionDenied));
+            assert_eq!(DECODED_FIELDS.swap(0, Ordering::Relaxed), decoded);
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn admit_applies_to_every_kind_of_method() {
+    struct Refuse;
+    impl ServerInterceptor for Refuse {
+        fn admit(&self, method: &MethodDescriptor, _: &Context) -> Result<(), Status> {
+            assert_ne!(method.name(), "Each");
+            Err(Status::permission_denied("refused"))
+        }
+    }
+    on_both(async |transport| {
+        let router = Router::from(LimitedReplicaServer::new(Echo)).intercept(Refuse);
+        let (_network, all, one) = connect(transport, router).await;
+        let (_, streamed) = all.download(blob(0, 0)).responses().next().await.unwrap();
+        let uploaded = one.upload(stream::iter([blob(0, 0)])).await;
+        for result in [one.both(blob(0, 0)).await, streamed, uploaded] {
+            assert_eq!(result.unwrap_err().code(), Code::PermissionDenied);
+        }
+        assert_eq!(
+            one.each(blob(0, 0)).await.unwrap_err().code(),
+            Code::Internal
+        );
+    })
+    .await;
+}
