@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
+use gorums_runtime::calls::Rest;
 use gorums_runtime::errors::{NodeError, QuorumCallError};
-use gorums_runtime::tonic::Code;
 use gorums_runtime::tonic::metadata::MetadataMap;
+use gorums_runtime::tonic::{Code, Status};
 use gorums_runtime::{
     CallOptions, Configuration, Correction, Multicast, NodeId, Replies, Retry, Thrifty,
 };
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::history::{Call, CallEnd};
 use crate::network::Host;
@@ -29,6 +30,9 @@ use crate::world::World;
 
 /// The metadata key whose value is the id of the call.
 pub(crate) const CALL_KEY: &str = "call";
+
+/// The code with which a caller rejects a reply.
+pub(crate) const REJECTED: Code = Code::Unauthenticated;
 
 /// The nodes of a call.
 #[derive(Clone)]
@@ -183,6 +187,58 @@ struct Caller {
     plan: Plan,
 }
 
+/// Adds the planned verification and aggregation to a call, and evaluates `$finish` with it. The builders and aggregations all
+/// have different types.
+macro_rules! end {
+    ($caller:expr, $call:expr, |$ended:ident| $finish:expr) => {{
+        let (caller, mut call) = ($caller.clone(), $call);
+        let Plan { quorum, ending, .. } = caller.plan;
+        let system = quorum.over(&caller.nodes).unwrap();
+        if let Some(delay) = ending.verify {
+            call = call.verify(async move |node, _| {
+                sleep(delay * (node.get() % 3)).await;
+                match ending.forger == Some(node) {
+                    true => Err(Status::new(REJECTED, "forged")),
+                    false => Ok(()),
+                }
+            });
+        }
+        match quorum {
+            _ if ending.is_matching => {
+                let $ended = call.matching(&system, move |reply| caller.dissents(reply));
+                $finish
+            }
+            Quorum::AtLeast(count) => {
+                let $ended = call.threshold(count);
+                $finish
+            }
+            _ => {
+                let $ended = call.quorum_of(&system);
+                $finish
+            }
+        }
+    }};
+}
+
+macro_rules! with_grace {
+    ($caller:expr, $call:expr) => {
+        match ($call, $caller.plan.ending.grace) {
+            (call, Some(length)) => call.grace(move |_| length),
+            (call, None) => call,
+        }
+    };
+}
+
+/// Awaits a call that has an aggregation, and its rest if the plan reads it.
+macro_rules! finish {
+    ($caller:expr, $call:expr) => {
+        match with_grace!($caller, $call) {
+            call if $caller.plan.reads_rest => $caller.read_rest(call.with_rest().await).await,
+            call => $caller.aggregated(call.await),
+        }
+    };
+}
+
 impl Caller {
     async fn run(&self, nodes: Configuration) -> CallEnd {
         let plan = self.plan;
@@ -199,7 +255,6 @@ impl Caller {
                 ..request.clone()
             })
         };
-        let system = || plan.quorum.over(&self.nodes).unwrap();
         let all = SimConfiguration::new(nodes)
             .with_spec(self.clone())
             .with_options(self.options());
@@ -215,30 +270,25 @@ impl Caller {
                 let requests: Vec<_> = (0..plan.requests).map(request).collect();
                 self.node_result(first, one.upload(stream::iter(requests)).await)
             }
-            Kind::Aggregate if plan.reads_rest => {
-                let call = all.aggregate(request(0)).quorum_of(&system());
-                let (replies, mut rest) = match call.with_rest().await {
-                    Ok(decided) => decided,
-                    Err(error) => return self.aggregated(Err(error)),
-                };
-                while let Some((node, result)) = rest.next().await {
-                    self.node_result(node, result);
+            Kind::Aggregate | Kind::AggregateAsync if plan.ending.is_each => {
+                let request = request(0);
+                let call = all.each(async move |node| {
+                    let request = per_node(&request, node.id()).unwrap();
+                    match plan.kind {
+                        Kind::Aggregate => node.aggregate(request).await,
+                        _ => node.aggregate_async(request).await,
+                    }
+                });
+                match plan.kind {
+                    Kind::Aggregate => end!(self, call, |call| finish!(self, call)),
+                    _ => end!(self, call, |call| self
+                        .aggregated(with_grace!(self, call).start().await)),
                 }
-                self.aggregated(Ok(replies))
             }
-            Kind::Aggregate => {
-                let call = all.aggregate(request(0));
-                self.aggregated(match plan.quorum {
-                    Quorum::AtLeast(count) => call.threshold(count).await,
-                    _ => call.quorum_of(&system()).await,
-                })
-            }
+            Kind::Aggregate => end!(self, all.aggregate(request(0)), |call| finish!(self, call)),
             Kind::AggregateAsync => {
-                let call = all.aggregate_async(request(0), per_node);
-                self.aggregated(match plan.quorum {
-                    Quorum::AtLeast(count) => call.threshold(count).await,
-                    _ => call.quorum_of(&system()).await,
-                })
+                let call = with_grace!(self, all.aggregate_async(request(0), per_node));
+                end!(self, call, |call| self.aggregated(call.await))
             }
             Kind::ReplyStream => {
                 let mut responses = all.reply_stream(request(0)).responses();
@@ -322,7 +372,37 @@ impl Caller {
         }
     }
 
+    /// Returns the key of a reply for `matching`.
+    fn dissents(&self, reply: &Reply) -> bool {
+        let history = self.world.history();
+        let run = history.runs.get(reply.run as usize);
+        run.is_some_and(|run| Some(run.node) == self.plan.ending.dissenter)
+    }
+
+    async fn read_rest(
+        &self,
+        result: Result<(Replies<Reply>, Rest<Reply>), QuorumCallError>,
+    ) -> CallEnd {
+        let (replies, mut rest) = match result {
+            Ok(decided) => decided,
+            Err(error) => return self.aggregated(Err(error)),
+        };
+        while let Some((node, result)) = rest.next().await {
+            self.node_result(node, result);
+        }
+        self.aggregated(Ok(replies))
+    }
+
     fn aggregated(&self, result: Result<Replies<Reply>, QuorumCallError>) -> CallEnd {
+        if let Ok(replies) = &result
+            && replies.len() > 1
+            && replies.messages().any(|reply| self.dissents(reply))
+        {
+            let id = self.id;
+            self.world.violation(format!(
+                "integrity: call {id} returned replies that disagree"
+            ));
+        }
         for (node, reply) in result.iter().flat_map(Replies::iter) {
             self.record_reply(node, reply);
         }
@@ -354,6 +434,7 @@ impl Caller {
             .runs
             .get(run)
             .is_some_and(|run| (run.call, run.node) == (id, node))
+            && Some(node) != self.plan.ending.forger
             && reply.index as usize == index
             && reply.payload == payload::reply(run, index, self.plan.reply_len);
         if is_intact {

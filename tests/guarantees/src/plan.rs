@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use fastrand::Rng;
+use gorums_runtime::NodeId;
 
 use crate::checks::{Exception, Guarantee};
 use crate::payload::Budget;
@@ -104,11 +105,48 @@ pub(crate) struct Plan {
     pub(crate) is_thrifty: bool,
     pub(crate) cancel_rest: bool,
     pub(crate) reads_rest: bool,
+    pub(crate) ending: Ending,
     pub(crate) observes_failures: bool,
     pub(crate) has_retry_policy: bool,
     pub(crate) detach: bool,
     pub(crate) has_metadata: bool,
     pub(crate) handlers: Handlers,
+}
+
+/// The way in which a call of an aggregating method treats its replies.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Ending {
+    /// The duration of a check, if the call verifies its replies.
+    pub(crate) verify: Option<Duration>,
+    /// The node whose reply the check rejects.
+    pub(crate) forger: Option<NodeId>,
+    pub(crate) is_matching: bool,
+    /// The node whose reply has a key of its own.
+    pub(crate) dissenter: Option<NodeId>,
+    pub(crate) grace: Option<Duration>,
+    pub(crate) is_each: bool,
+}
+
+impl Ending {
+    fn draw(scenario: &Scenario, rng: &mut Rng) -> Self {
+        let mut duration = |feature| {
+            let is_on = scenario.sometimes(feature, 2, rng);
+            is_on.then(|| scenario.duration(200, rng))
+        };
+        let (verify, grace) = (duration(Feature::Verify), duration(Feature::GracePeriods));
+        let is_matching = scenario.sometimes(Feature::Matching, 2, rng);
+        let mut node = || NodeId::new(rng.u32(1..=2 * scenario.servers));
+        Self {
+            verify,
+            forger: verify.map(|_| node()),
+            is_matching,
+            dissenter: is_matching.then(node),
+            grace,
+            // The checks of admission control assume that it sheds whole calls.
+            is_each: scenario.sometimes(Feature::Each, 2, rng)
+                && !scenario.has(Feature::AdmissionControl),
+        }
+    }
 }
 
 /// The behaviour of a call's handlers.
@@ -141,6 +179,7 @@ impl Plan {
             is_thrifty: false,
             cancel_rest: false,
             reads_rest: false,
+            ending: Ending::default(),
             observes_failures: false,
             has_retry_policy: false,
             detach: false,
@@ -206,6 +245,10 @@ impl Plan {
                 && !kind.is_single_node(),
             cancel_rest: scenario.sometimes(Feature::CancelRest, 2, rng),
             reads_rest: kind == Kind::Aggregate && scenario.sometimes(Feature::Rest, 2, rng),
+            ending: match kind {
+                Kind::Aggregate | Kind::AggregateAsync => Ending::draw(scenario, rng),
+                _ => Ending::default(),
+            },
             observes_failures: scenario.sometimes(Feature::ObservedFailures, 2, rng),
             has_retry_policy: scenario.sometimes(Feature::Retries, 2, rng),
             detach: kind.is_one_way() && rng.bool(),
@@ -214,6 +257,7 @@ impl Plan {
                 && kind != Kind::MulticastStream,
             handlers: Handlers::Random,
         };
+        plan.is_thrifty &= !plan.ending.is_each;
         if is_cancelled && rng.u32(..3) == 0 {
             plan.run_until_cancelled();
         }

@@ -114,6 +114,13 @@ features! {
     Credit: 80,
     /// Memory budgets of 1 to 16 MiB.
     SmallBudget: 30,
+    /// Callers verify replies, often slowly, and reject those of one node.
+    Verify: 35,
+    /// Calls wait for equal replies, and one node may disagree.
+    Matching: 35,
+    GracePeriods: 35,
+    /// Calls run a future for each node.
+    Each: 35,
 }
 
 impl Feature {

@@ -10,6 +10,7 @@ use gorums_runtime::tonic::Code;
 use super::Guarantee::{Ends, Graceful, NoSilentLoss, Order};
 use super::overload::is_skip;
 use super::{Checker, Exception, TIMER_SLACK};
+use crate::caller::REJECTED;
 use crate::history::{Call, Cause, Disruption, Exit, Run, RunEnd};
 use crate::network::{ALIAS, Host, MAX_TRANSIT};
 use crate::plan::Kind;
@@ -31,6 +32,9 @@ impl Checker<'_> {
             never_ends && self.scenario.has(Feature::ConnectionAgeing) && run.is_some();
         let is_planned = match error.code() {
             PLANNED_FAILURE => return has_ended(RunEnd::Failed),
+            REJECTED => {
+                return call.plan.ending.forger == Some(node) && has_ended(RunEnd::Succeeded);
+            }
             Code::Internal => return has_ended(RunEnd::Panicked),
             Code::OutOfRange => return is_limited(self.exceeds_size_limit(call)),
             Code::ResourceExhausted if is_skip(error) => return self.is_skipped(id, call, node),

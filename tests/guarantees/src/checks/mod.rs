@@ -236,11 +236,13 @@ impl Checker<'_> {
                 self.fail(format!("no cause: call {id} failed on {error}"));
             }
         }
+        let has_quorum = |dissents| {
+            let has_key = |node| (Some(node) == call.plan.ending.dissenter) == dissents;
+            let supports = |node| has_key(node) && !call.failed_on(node);
+            call.plan.quorum.is_met(&call.nodes, supports)
+        };
         if matches!(call.end, Some((_, CallEnd::Failed { .. })))
-            && call
-                .plan
-                .quorum
-                .is_met(&call.nodes, |node| !call.failed_on(node))
+            && (has_quorum(false) || has_quorum(true))
             && !self.explains_early_end(call)
         {
             self.fail(format!(
