@@ -11,25 +11,15 @@ use gorums_runtime::prost::Message;
 use crate::proto::register_gorums::RegisterQuorumSpec;
 use crate::proto::{SignedState, State, WriteResponse};
 use crate::quorum::Tolerant;
-use crate::signing::Verifier;
 
 /// Decides with the quorums of a dissemination system.
 #[derive(Debug)]
-pub(crate) struct Dissemination {
-    /// The quorums of the replicas, which store only states that `verifier` accepts.
-    pub(crate) tolerant: Tolerant,
-    pub(crate) verifier: Verifier,
-}
+pub(crate) struct Dissemination(pub(crate) Tolerant);
 
 impl RegisterQuorumSpec for Dissemination {
-    /// Returns the newest state of a quorum whose states are all verified.
+    /// Returns the newest state of a quorum. The call must `verify` the replies.
     fn read_qf(&self, replies: &mut Replies<SignedState>) -> Option<State> {
-        // Earlier replies were verified when they arrived.
-        let (_, latest) = replies.latest()?;
-        if self.verifier.verified(latest).is_none() {
-            replies.take_latest();
-        }
-        if !replies.form(&self.tolerant.quorums) {
+        if !replies.form(&self.0.quorums) {
             return None;
         }
         let states = replies.messages();
@@ -44,7 +34,7 @@ impl RegisterQuorumSpec for Dissemination {
         replies: &mut Replies<WriteResponse>,
     ) -> Option<WriteResponse> {
         let written = State::decode(&*request.state).ok()?;
-        self.tolerant.acknowledged(written.timestamp, replies)
+        self.0.acknowledged(written.timestamp, replies)
     }
 }
 
@@ -82,7 +72,7 @@ mod tests {
     fn read(replicas: u32, answers: &[Reply]) -> Option<(usize, State)> {
         let writer = Writer::new().expect("a key");
         let other = Writer::new().expect("a key");
-        let quorums = dissemination(replicas, writer.verifier());
+        let quorums = dissemination(replicas);
         let signed = |answer: &Reply| match *answer {
             Honest(timestamp) => writer.sign(&state(timestamp)),
             Unwritten => SignedState::default(),
@@ -98,7 +88,9 @@ mod tests {
         };
         let mut replies = Replies::default();
         (1..).zip(answers).find_map(|(number, answer)| {
-            replies.extend([(NodeId::new(number), signed(answer))]);
+            let reply = signed(answer);
+            writer.verifier().check(&reply).ok()?;
+            replies.extend([(NodeId::new(number), reply)]);
             let decided = quorums.read_qf(&mut replies)?;
             Some((number as usize, decided))
         })
@@ -107,7 +99,7 @@ mod tests {
     /// Returns whether a write of timestamp 3 is decided when replicas acknowledge these timestamps.
     fn write(replicas: u32, acknowledged: &[i64]) -> bool {
         let writer = Writer::new().expect("a key");
-        let quorums = dissemination(replicas, writer.verifier());
+        let quorums = dissemination(replicas);
         let replies = acknowledged
             .iter()
             .map(|&timestamp| WriteResponse { timestamp });
@@ -116,10 +108,10 @@ mod tests {
         decided.is_some_and(|reply| reply.timestamp == 3)
     }
 
-    fn dissemination(replicas: u32, verifier: Verifier) -> Dissemination {
+    fn dissemination(replicas: u32) -> Dissemination {
         let replicas = (1..=replicas).map(NodeId::new).collect();
         let tolerant = Tolerant::dissemination(replicas).expect("enough replicas");
-        Dissemination { tolerant, verifier }
+        Dissemination(tolerant)
     }
 
     #[test]

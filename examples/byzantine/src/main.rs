@@ -84,11 +84,18 @@ async fn signed(args: &Args, out: &mut impl Write) -> Result<(), Error> {
     let cluster = cluster.await?;
     let tolerant = Tolerant::dissemination(cluster.node_ids())?;
     let register = RegisterConfiguration::new(cluster.configuration.clone())
-        .with_spec(Dissemination { tolerant, verifier })
+        .with_spec(Dissemination(tolerant))
         .with_options(args.call_options());
     let write = async |state| register.write(writer.sign(&state)).with_node_ids().await;
-    let read = async || register.read(ReadRequest {}).with_node_ids().await;
-    show(args, &register.spec().tolerant, write, read, out).await
+    let check = async move |_, state: &_| verifier.check(state);
+    let read = async || {
+        register
+            .read(ReadRequest {})
+            .verify(check)
+            .with_node_ids()
+            .await
+    };
+    show(args, &register.spec().0, write, read, out).await
 }
 
 /// Demonstrates the register of unsigned states.

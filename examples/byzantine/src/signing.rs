@@ -2,6 +2,7 @@
 
 use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
 use gorums_runtime::prost::Message;
+use gorums_runtime::tonic::Status;
 
 use crate::proto::{SignedState, State};
 
@@ -33,6 +34,12 @@ impl Writer {
 }
 
 impl Verifier {
+    /// Fails unless the state is [verified](Self::verified).
+    pub(crate) fn check(self, signed: &SignedState) -> Result<(), Status> {
+        let forged = || Status::unauthenticated("the writer has not signed this state");
+        self.verified(signed).map(drop).ok_or_else(forged)
+    }
+
     /// Returns the state, if the writer signed it or it is the initial one, which is unsigned.
     pub(crate) fn verified(self, signed: &SignedState) -> Option<State> {
         if *signed == SignedState::default() {

@@ -161,7 +161,8 @@ fn every_proto_in_the_guide_is_part_of_its_service() {
 #[test]
 fn all_method_options_and_cargo_features_are_documented() {
     let read = |file: &str| fs::read_to_string(root().join(file)).expect("a file");
-    let (page, proto) = (read("docs/options.md"), read("proto/gorums.proto"));
+    let page = read("docs/options.md");
+    let proto = read("proto/gorums.proto") + &read("proto/gorums_limits.proto");
     let options = proto.lines().filter_map(|line| {
         let declared = line.trim().strip_suffix(';')?.split_once(" = ")?.0;
         declared.split_once(' ').map(|(_, name)| name)

@@ -42,8 +42,9 @@ fn each_package_has_the_license_and_its_documentation_has_all_features() {
 
 #[test]
 fn packaged_gorums_proto_matches_the_original() {
-    let packaged = read("protoc-gen-gorums-rs/proto/gorums.proto");
-    assert_eq!(packaged, read("proto/gorums.proto"));
+    for proto in ["proto/gorums.proto", "proto/gorums_limits.proto"] {
+        assert_eq!(read(&format!("protoc-gen-gorums-rs/{proto}")), read(proto));
+    }
 }
 
 #[test]

@@ -1,0 +1,118 @@
+//! An honest validator.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use ed25519_dalek::SigningKey;
+use gorums_runtime::tonic::Status;
+use gorums_runtime::{Context, facts};
+
+use crate::committee::Committee;
+use crate::proto::validator_gorums::ValidatorReplica;
+use crate::proto::{Certificate, Order, Vote};
+
+/// The balance with which every account starts.
+pub const INITIAL_BALANCE: u64 = 1_000_000;
+
+/// A validator that keeps its accounts in memory.
+#[derive(Debug)]
+pub struct Validator {
+    key: SigningKey,
+    state: Mutex<State>,
+}
+
+#[derive(Clone, Debug)]
+struct State {
+    epoch: u64,
+    /// The committee of each epoch so far. A wallet may present an old certificate.
+    committees: HashMap<u64, Arc<Committee>>,
+    accounts: HashMap<Vec<u8>, Account>,
+}
+
+#[derive(Clone, Debug)]
+struct Account {
+    /// The sequence number of the next payment.
+    sequence: u64,
+    balance: u64,
+    /// The order with that number for which the validator has voted.
+    locked: Option<Order>,
+}
+
+impl Default for Account {
+    fn default() -> Self {
+        Self {
+            sequence: 0,
+            balance: INITIAL_BALANCE,
+            locked: None,
+        }
+    }
+}
+
+impl Validator {
+    /// Creates a member of the first `committee`.
+    pub fn new(key: SigningKey, committee: Arc<Committee>) -> Self {
+        let state = Mutex::new(State {
+            epoch: committee.epoch,
+            committees: HashMap::from([(committee.epoch, committee)]),
+            accounts: HashMap::new(),
+        });
+        Self { key, state }
+    }
+
+    /// Creates a validator that takes over the accounts and locks of this one, which must no longer vote.
+    pub fn successor(&self, key: SigningKey) -> Self {
+        let state = Mutex::new(self.state().clone());
+        Self { key, state }
+    }
+
+    /// Starts the epoch of `committee`.
+    pub fn enter(&self, committee: Arc<Committee>) {
+        let mut state = self.state();
+        state.epoch = committee.epoch;
+        state.committees.insert(committee.epoch, committee);
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ValidatorReplica for Validator {
+    async fn sign(&self, _: &Context, order: Order) -> Result<Vote, Status> {
+        order.check()?;
+        let mut state = self.state();
+        let epoch = state.epoch;
+        let account = state.accounts.entry(order.account.clone()).or_default();
+        if order.sequence > account.sequence {
+            return Err(Status::failed_precondition("the validator is behind"));
+        }
+        if order.sequence < account.sequence
+            || account.locked.as_ref().is_some_and(|it| *it != order)
+        {
+            return Err(Status::already_exists("another order has this number"));
+        }
+        let balance = account.balance.checked_sub(order.amount);
+        let balance = balance.ok_or_else(|| Status::invalid_argument("the balance is too low"))?;
+        let order = account.locked.insert(order);
+        Ok(Vote::new(&self.key, epoch, order, balance))
+    }
+
+    async fn confirm(&self, _: &Context, certificate: Certificate) -> Result<(), Status> {
+        let committee = self.state().committees.get(&certificate.epoch).cloned();
+        let committee =
+            committee.ok_or_else(|| Status::unavailable("the epoch is not known yet"))?;
+        let order = committee.check(&certificate)?;
+        facts::agree("payment", (&order.account, order.sequence), order.amount);
+        let mut state = self.state();
+        let account = state.accounts.entry(order.account.clone()).or_default();
+        // A certificate has the whole state of its account, so it also makes up for earlier ones.
+        if order.sequence >= account.sequence {
+            *account = Account {
+                sequence: order.sequence + 1,
+                balance: certificate.balance,
+                locked: None,
+            };
+        }
+        Ok(())
+    }
+}

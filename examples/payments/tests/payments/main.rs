@@ -1,0 +1,6 @@
+//! The payments against faulty validators.
+
+mod faulty;
+mod guide;
+mod network;
+mod simulation;
