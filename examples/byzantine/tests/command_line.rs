@@ -57,10 +57,10 @@ fn signed_read_fails_with_too_many_liars() {
     assert_eq!(output.status.code(), Some(1));
     assert!(!text(&output.stdout).contains("read"));
     let error = text(&output.stderr);
-    let call = "byzantine: cannot read: byzantine.Register/Read: incomplete call (replies: 4, errors: 0): ";
+    let call = "byzantine: cannot read: byzantine.Register/Read: incomplete call (replies: 2, errors: 2): ";
     assert!(error.starts_with(call), "{error}");
-    let why = " replied, which did not decide the call\n";
-    assert!(error.ends_with(why), "{error}");
+    let why = "the writer has not signed this state";
+    assert!(error.contains(why), "{error}");
 }
 
 #[test]

@@ -489,6 +489,26 @@ pub mod storage_gorums {
             self.0.nodes().map(StorageNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(StorageNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/proto.Storage/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(StorageNode(node)),
+            )
+        }
+
         /// Reads the newest value of a key that a majority of the replicas have.
         pub fn read_qc(
             &self,
@@ -607,6 +627,22 @@ pub mod storage_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
+        /// Calls `proto.Storage/ReadQC` on the node.
+        pub fn read_qc(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `proto.Storage/WriteQC` on the node.
+        pub fn write_qc(
+            &self,
+            request: super::WriteRequest,
+        ) -> gorums_runtime::NodeCall<methods::WriteQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Sends a value to one replica, without waiting for a reply.
         ///
         /// The call starts immediately, without being awaited.
@@ -615,6 +651,30 @@ pub mod storage_gorums {
             request: super::WriteRequest,
         ) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::WriteUnicast>(&self.0, request)
+        }
+
+        /// Sends `proto.Storage/WriteMulticast` to the node without waiting for a reply.
+        pub fn write_multicast(
+            &self,
+            request: super::WriteRequest,
+        ) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::WriteMulticast>(&self.0, request)
+        }
+
+        /// Calls `proto.Storage/ReadNestedQC` on the node.
+        pub fn read_nested_qc(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadNestedQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `proto.Storage/WriteNestedMulticast` on the node.
+        pub fn write_nested_multicast(
+            &self,
+            request: super::WriteRequest,
+        ) -> gorums_runtime::NodeCall<methods::WriteNestedMulticast> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -1050,6 +1110,26 @@ pub mod membership_gorums {
             self.0.nodes().map(MembershipNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(MembershipNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/proto.Membership/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(MembershipNode(node)),
+            )
+        }
+
         /// Lists the members of the replica's system, and which of them it is connected to.
         pub fn peers(
             &self,
@@ -1089,6 +1169,11 @@ pub mod membership_gorums {
             &self,
         ) -> super::membership_client::MembershipClient<gorums_runtime::NodeChannel> {
             super::membership_client::MembershipClient::new(self.0.as_node().channel())
+        }
+
+        /// Calls `proto.Membership/Peers` on the node.
+        pub fn peers(&self, request: ()) -> gorums_runtime::NodeCall<methods::Peers> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Reports each new value of a key to the caller from now on, as a call of `Written`.
@@ -1334,6 +1419,26 @@ pub mod watcher_gorums {
             self.0.nodes().map(WatcherNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(WatcherNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/proto.Watcher/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(WatcherNode(node)),
+            )
+        }
+
         /// Reports a new value of a key that the client watches.
         ///
         /// The call starts immediately, without being awaited.
@@ -1378,6 +1483,11 @@ pub mod watcher_gorums {
             &self,
         ) -> super::watcher_client::WatcherClient<gorums_runtime::NodeChannel> {
             super::watcher_client::WatcherClient::new(self.0.as_node().channel())
+        }
+
+        /// Sends `proto.Watcher/Written` to the node without waiting for a reply.
+        pub fn written(&self, request: super::WriteRequest) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::Written>(&self.0, request)
         }
     }
 

@@ -260,6 +260,26 @@ pub mod register_gorums {
             self.0.nodes().map(RegisterNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(RegisterNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/grid.Register/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(RegisterNode(node)),
+            )
+        }
+
         /// Reads the newest state of a row.
         pub fn read(
             &self,
@@ -313,6 +333,22 @@ pub mod register_gorums {
             &self,
         ) -> super::register_client::RegisterClient<gorums_runtime::NodeChannel> {
             super::register_client::RegisterClient::new(self.0.as_node().channel())
+        }
+
+        /// Calls `grid.Register/Read` on the node.
+        pub fn read(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::Read> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `grid.Register/Write` on the node.
+        pub fn write(
+            &self,
+            request: super::State,
+        ) -> gorums_runtime::NodeCall<methods::Write> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

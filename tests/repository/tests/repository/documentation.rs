@@ -146,6 +146,8 @@ fn every_proto_in_the_guide_is_part_of_its_service() {
     read(&guide, &mut texts);
     // The first service has a proto of its own, which `tests/tour` checks.
     texts.remove(&guide.join("services.md"));
+    // So has this chapter, which `examples/payments` checks.
+    texts.remove(&guide.join("certificates.md"));
     let mut checked = 0;
     for (path, text) in &texts {
         for block in text.split("```proto\n").skip(1) {

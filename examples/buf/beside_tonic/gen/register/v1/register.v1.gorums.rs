@@ -90,6 +90,26 @@ pub mod register_service_gorums {
             self.0.nodes().map(RegisterServiceNode)
         }
 
+        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(RegisterServiceNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                "/register.v1.RegisterService/each",
+            );
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                &EACH,
+                |node| steps(RegisterServiceNode(node)),
+            )
+        }
+
         /// Reads the newest value of a majority.
         pub fn read(
             &self,
@@ -147,6 +167,22 @@ pub mod register_service_gorums {
             super::register_service_client::RegisterServiceClient::new(
                 self.0.as_node().channel(),
             )
+        }
+
+        /// Calls `register.v1.RegisterService/Read` on the node.
+        pub fn read(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::Read> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `register.v1.RegisterService/Write` on the node.
+        pub fn write(
+            &self,
+            request: super::WriteRequest,
+        ) -> gorums_runtime::NodeCall<methods::Write> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
