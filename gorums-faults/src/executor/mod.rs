@@ -3,7 +3,7 @@
 //! Dropping the runtime is a crash, not stepping it is a pause, and advancing its clock at another rate is drift.
 
 mod clock;
-mod panics;
+pub(crate) mod panics;
 
 use std::io;
 use std::pin::Pin;

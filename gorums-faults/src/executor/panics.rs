@@ -11,6 +11,8 @@ use crate::sync::lock;
 
 thread_local! {
     static IS_CAPTURING: Cell<bool> = const { Cell::new(false) };
+    /// Whether [`contain`] has caught the first panic.
+    static IS_CONTAINED: Cell<bool> = const { Cell::new(false) };
     static FIRST_PANIC: Cell<Option<String>> = const { Cell::new(None) };
 }
 
@@ -32,6 +34,8 @@ struct Installed {
 pub(crate) struct Panicked {
     process: String,
     message: String,
+    /// Whether [`contain`] has caught it.
+    pub(crate) is_contained: bool,
 }
 
 /// Runs code of `process`, and fails with the first panic in it, even if that panic is caught.
@@ -49,7 +53,31 @@ pub(crate) fn capture<T>(process: impl ToString, run: impl FnOnce() -> T) -> Res
     Err(Panicked {
         process: process.to_string(),
         message,
+        is_contained: IS_CONTAINED.take(),
     })
+}
+
+/// Runs a destructor without unwinding. The enclosing [`capture`] still fails if it panics.
+pub(crate) fn contain(destructor: impl FnOnce()) {
+    let earlier = FIRST_PANIC.take();
+    let payload = panic::catch_unwind(AssertUnwindSafe(destructor)).err();
+    // `resume_unwind` bypasses the hook.
+    let unseen = payload
+        .filter(|_| IS_CAPTURING.get())
+        .map(|it| message(&*it).to_owned());
+    let own = FIRST_PANIC.take().or(unseen);
+    if earlier.is_none() {
+        IS_CONTAINED.set(own.is_some());
+    }
+    FIRST_PANIC.set(earlier.or(own));
+}
+
+/// Runs `run`, and hides any panic in it from the enclosing [`capture`].
+pub(crate) fn ignore(run: impl FnOnce()) {
+    let earlier = (FIRST_PANIC.take(), IS_CONTAINED.take());
+    let _ = capture("", run);
+    FIRST_PANIC.set(earlier.0);
+    IS_CONTAINED.set(earlier.1);
 }
 
 /// Installs the hook that [`capture`] needs, unless it is the current one. A test may replace it at any time.

@@ -236,7 +236,8 @@ impl MainLoop<'_> {
             let (result, statements) = facts::collect(|| capture(Host::Clients, step));
             world.check(Host::Clients, statements)?;
             // The clients' own failure comes before any panic of their destructors.
-            if !matches!(self.clients.output, Some(Err(_))) {
+            let has_failed = matches!(self.clients.output, Some(Err(_)));
+            if !(has_failed && result.as_ref().is_err_and(|it| it.is_contained)) {
                 result?;
             }
             lock(&world.network).flush(world.trace);

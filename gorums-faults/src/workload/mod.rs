@@ -5,7 +5,6 @@ mod recovery;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::convert::Infallible;
-use std::panic::{self, AssertUnwindSafe};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -15,6 +14,7 @@ use gorums_runtime::Manager;
 use tokio::time::{Instant, sleep};
 
 use crate::clients::{Client, Clients, DEFAULT_PAUSE, HistoryOf};
+use crate::executor::panics;
 use crate::history::Recorder;
 use crate::host::Host;
 use crate::linearizability::CheckError;
@@ -58,7 +58,7 @@ struct Session<C> {
 }
 
 /// A value of the user's whose destructor does not unwind in a simulation. A second panic during the unwinding of the
-/// first would abort the process. The simulator's hook still sees each panic.
+/// first would abort the process.
 struct Contained<T> {
     value: Option<T>,
     is_simulated: bool,
@@ -81,7 +81,7 @@ impl<T> Contained<T> {
 impl<T> Drop for Contained<T> {
     fn drop(&mut self) {
         if self.is_simulated {
-            let _ = panic::catch_unwind(AssertUnwindSafe(|| drop(self.value.take())));
+            panics::contain(|| drop(self.value.take()));
         }
     }
 }

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Write};
 use std::time::Duration;
 
+use crate::executor::panics;
+
 /// How many operations the clients draw in search of a kind.
 const MAX_SEARCH_OPERATIONS: usize = 40;
 
@@ -12,16 +14,17 @@ pub(crate) const MIN_LOSSES: usize = 10;
 
 const MAX_KIND_WORDS: usize = 12;
 const MAX_DEBUG_PIECES: usize = 8192;
-const MAX_PIECE_BYTES: usize = 256;
+/// The length of that output without its strings.
+const MAX_DEBUG_BYTES: usize = 64 * 1024;
 
 /// Derives an operation's kind from the names of the types and variants in its `Debug` output.
 pub(crate) fn kind_of(operation: &impl Debug) -> String {
     let mut prefix = Prefix::default();
-    // The words before an error still name the kind.
-    let _ = write!(prefix, "{operation:?}");
-    let text = prefix.text.replace(r"\\", "").replace("\\\"", "");
-    let unquoted = text.split('"').step_by(2);
-    let words = unquoted.flat_map(|text| text.split(|c: char| !c.is_alphanumeric() && c != '\''));
+    // The words before the cut still name the kind, even if `Debug` unwraps the error.
+    panics::ignore(|| _ = write!(prefix, "{operation:?}"));
+    let words = prefix
+        .text
+        .split(|c: char| !c.is_alphanumeric() && c != '\'');
     let mut kind = Vec::new();
     for word in words {
         let is_name = word.starts_with(char::is_uppercase) || matches!(word, "true" | "false");
@@ -35,11 +38,13 @@ pub(crate) fn kind_of(operation: &impl Debug) -> String {
     kind.join(" ")
 }
 
-/// The start of a text that may be long, without its long pieces.
+/// The start of a text that may be long, without its quoted strings.
 #[derive(Default)]
 struct Prefix {
     text: String,
     pieces: usize,
+    is_quoted: bool,
+    is_escaped: bool,
 }
 
 impl Write for Prefix {
@@ -48,8 +53,23 @@ impl Write for Prefix {
         if self.pieces > MAX_DEBUG_PIECES {
             return Err(fmt::Error);
         }
-        if piece.len() <= MAX_PIECE_BYTES {
-            self.text.push_str(piece);
+        if self.is_quoted && !self.is_escaped && !piece.contains('"') && !piece.contains('\\') {
+            return Ok(());
+        }
+        for c in piece.chars() {
+            match c {
+                _ if self.is_escaped => self.is_escaped = false,
+                '\\' => self.is_escaped = true,
+                '"' => {
+                    self.is_quoted = !self.is_quoted;
+                    self.text.push(' ');
+                }
+                _ if self.is_quoted => {}
+                _ => self.text.push(c),
+            }
+            if self.text.len() > MAX_DEBUG_BYTES {
+                return Err(fmt::Error);
+            }
         }
         Ok(())
     }
@@ -191,6 +211,25 @@ mod tests {
         assert_eq!(kind_of(&long), "Mutex Put");
         assert!(formatted.get() < MAX_DEBUG_PIECES);
         assert!(!long.is_poisoned());
+    }
+
+    #[test]
+    fn hand_written_debug_output_has_a_kind() {
+        struct Custom(fn(&mut fmt::Formatter<'_>) -> fmt::Result);
+        impl Debug for Custom {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                self.0(f)
+            }
+        }
+        let prebuilt = Custom(|f| f.write_str(&format!("Put({:?}, {:?})", "A", vec![1; 100_000])));
+        let unwrapping = Custom(|f| {
+            (0..10 * MAX_DEBUG_PIECES).for_each(|_| f.write_str("Put ").unwrap());
+            Ok(())
+        });
+        panics::ensure_hook();
+        for operation in [prebuilt, unwrapping] {
+            assert_eq!(panics::capture("", || kind_of(&operation)).unwrap(), "Put");
+        }
     }
 
     #[test]

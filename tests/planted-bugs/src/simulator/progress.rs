@@ -203,7 +203,8 @@ impl Client for Uncancellable {
         struct Guard;
         impl Drop for Guard {
             fn drop(&mut self) {
-                panic!("cancelled");
+                // Unlike `panic!`, this bypasses the hook.
+                std::panic::resume_unwind(Box::new("cancelled"));
             }
         }
         let _guard = Guard;
