@@ -14,7 +14,7 @@ use gorums_runtime::tonic::Code;
 use gorums_runtime::{Manager, NodeId, RotatingCredentials, Server};
 use payments::proto::Certificate;
 use payments::{Committee, INITIAL_BALANCE, Member, PaymentError, Validator, Wallet};
-use rcgen::{CertificateParams, KeyPair, PublicKeyData};
+use rcgen::{CertificateParams, KeyPair, PublicKeyData, SanType};
 use tokio::time::{Instant, sleep};
 
 use crate::faulty::{Fault, SLOW, key, service};
@@ -66,7 +66,9 @@ impl Network {
         let validator = Arc::new(validator);
         let service = service(id, Arc::clone(&validator), fault);
 
-        let certificate = CertificateParams::default().self_signed(network_key)?;
+        let mut names = CertificateParams::default();
+        names.subject_alt_names = vec![SanType::URI(format!("gorums://node/{id}").try_into()?)];
+        let certificate = names.self_signed(network_key)?;
         let credentials = committee
             .credentials()
             .certificate(certificate.pem(), network_key.serialize_pem())
@@ -158,6 +160,13 @@ async fn only_a_third_of_the_stake_can_refuse_an_order() -> Result {
         matches!(error, PaymentError::Refused(Code::InvalidArgument)),
         "{error}"
     );
+
+    // These two are so near that no other refusal arrives in time.
+    let network = Network::start(6, &[Fault::Equivocating, Fault::Equivocating])?;
+    let (mut wallet, _manager, _) = network.wallet().await?;
+    wallet.pay(1).await?;
+    let error = wallet.pay(INITIAL_BALANCE).await.unwrap_err();
+    assert!(matches!(error, PaymentError::Refused(_)), "{error}");
 
     let network = Network::start(4, &[Fault::Refusing, Fault::Silent])?;
     let (mut wallet, _manager, _) = network.wallet().await?;

@@ -141,7 +141,7 @@ where
         let chain = credentials.peer_certificates(chain)?;
         if let Some(own) = chain.first() {
             self.permit = self.quota.as_ref().map(|it| admit(it, own)).transpose()?;
-            self.keyed = self.credentials.watch(own);
+            self.keyed = self.credentials.watch(credentials, own);
         }
         let handshake = Handshake {
             certificates: PeerCertificates(chain.into()),

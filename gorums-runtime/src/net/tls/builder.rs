@@ -86,13 +86,14 @@ impl CredentialsBuilder {
 
     /// Identifies peers by their public keys instead of by a CA. Each pair has a node id and a key.
     ///
-    /// A peer must then present a certificate for a listed key, usually a self-signed one. Its issuer, names and dates are
-    /// ignored. A manager requires the key that is listed for each node's id. A server accepts clients with any listed key.
-    /// Its handlers find the id in [`PeerCertificate::node_id`], and those of a system in [`Context::peer`](crate::Context::peer).
+    /// A peer must then present a certificate, usually a self-signed one, with the URI `gorums://node/<id>` and a key that is
+    /// listed for that id. Its issuer, other names and dates are ignored. A manager requires each node's own id, and a server
+    /// accepts any listed one. Its handlers find the id in [`PeerCertificate::node_id`], and those of a system in
+    /// [`Context::peer`](crate::Context::peer).
     ///
-    /// A key is a SubjectPublicKeyInfo in DER or PEM, or the 32 bytes of an Ed25519 key. The list may come from a committee
-    /// with faulty members, so no key is an error: a malformed one matches no peer, and a copied one proves both ids to its
-    /// real owner. An id may have several keys.
+    /// A key is a SubjectPublicKeyInfo in DER or PEM, or the 32 bytes of an Ed25519 key. An id may have several keys. The list
+    /// may come from a committee with faulty members, so no key is an error. A node that lists a malformed key, or that of
+    /// another node, is merely down.
     ///
     /// [Replacing](crate::RotatingCredentials::replace) the credentials closes the connections of the keys that have left.
     pub fn node_keys<K: AsRef<[u8]>>(
@@ -134,7 +135,7 @@ impl CredentialsBuilder {
     /// # Errors
     ///
     /// Fails if a certificate or the key is malformed, the key does not match the certificate, the server name is
-    /// invalid, or there are both CAs and node keys.
+    /// invalid, there are both CAs and node keys, or the certificate of a listed key names no node id.
     pub fn build(self) -> Result<Credentials, CredentialsError> {
         let mut roots = RootCertStore::empty();
         for pem in &self.authorities {
@@ -164,10 +165,12 @@ impl CredentialsBuilder {
             (None, false) => Some(Trust::Authorities(Arc::new(roots))),
             (None, true) => None,
         };
-        let certificate = match &keys {
-            Some(keys) => certificate.map(|it| it.identified_by(keys)),
-            None => certificate,
-        };
+        if let (Some(keys), Some(own)) = (&keys, &certificate)
+            && keys.contains(own.public_key())
+            && own.node_id().is_none()
+        {
+            return Err(CredentialsError::NoNodeId);
+        }
         let client = match &trust {
             Some(trust) => Some(client(trust, identity.as_ref(), server_name)?),
             None => None,

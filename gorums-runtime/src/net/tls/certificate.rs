@@ -27,13 +27,11 @@ const MAX_CERTIFICATE_BYTES: usize = 64 * 1024;
 /// The first certificate in [`Context::peer_certificates`](crate::Context::peer_certificates) is the caller's own, and
 /// can be trusted: the handshake verified that the peer holds its private key, that a trusted CA signed it, and that it
 /// was valid at that time. With [node keys](crate::CredentialsBuilder::node_keys), no CA vouches for a certificate's names,
-/// so they are replaced by the URIs of the ids that its key proves.
+/// so only the URI of its node id is kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerCertificate {
     der: CertificateDer<'static>,
     public_key: Vec<u8>,
-    /// The ids for which the credentials list the public key.
-    key_ids: Vec<NodeId>,
     common_name: Option<String>,
     dns_names: Vec<String>,
     ip_addresses: Vec<IpAddr>,
@@ -64,7 +62,6 @@ impl PeerCertificate {
         let mut names = Self {
             der: CertificateDer::from(der.to_vec()),
             public_key: certificate.public_key().to_vec(),
-            key_ids: Vec::new(),
             common_name: certificate.common_name().map(str::to_string),
             dns_names: Vec::new(),
             ip_addresses: Vec::new(),
@@ -93,24 +90,16 @@ impl PeerCertificate {
         chain.iter().map(|der| Self::parse(der)).collect()
     }
 
-    /// Replaces the names, which the owner has chosen freely, by the ids that `keys` lists for the public key.
-    pub(super) fn identified_by(self, keys: &NodeKeys) -> Self {
-        let ids = keys.ids(&self.public_key);
+    /// Removes the names that the owner has chosen freely. Only the node id remains, if `keys` lists the public key for it.
+    pub(super) fn vouched_by(self, keys: &NodeKeys) -> Self {
+        let id = keys.proved_id(&self);
         Self {
-            key_ids: ids.to_vec(),
             common_name: None,
             dns_names: Vec::new(),
             ip_addresses: Vec::new(),
-            uris: ids
-                .iter()
-                .map(|id| format!("{NODE_URI_PREFIX}{id}"))
-                .collect(),
+            uris: Vec::from_iter(id.map(|id| format!("{NODE_URI_PREFIX}{id}"))),
             ..self
         }
-    }
-
-    pub(super) fn key_ids(&self) -> &[NodeId] {
-        &self.key_ids
     }
 
     /// Returns the public key, as a SubjectPublicKeyInfo in DER.
@@ -167,12 +156,8 @@ impl PeerCertificate {
         Err(CredentialsError::NotValidNow { why })
     }
 
-    /// Returns the id in the first URI of the form `gorums://node/<id>`, if any. A
-    /// [node key](crate::CredentialsBuilder::node_keys) that is listed for several ids has none.
+    /// Returns the id in the first URI of the form `gorums://node/<id>`, if any.
     pub fn node_id(&self) -> Option<NodeId> {
-        if self.key_ids.len() > 1 {
-            return None;
-        }
         let mut ids = self
             .uris
             .iter()

@@ -81,10 +81,8 @@ impl ClientTls {
                 .map_err(|error| wrong_node(error.to_string()))?;
             rule.check(certificate, ClaimedMember { id, host })
                 .map_err(wrong_node)?;
-            // A key that is listed for two ids is still one server.
-            let is_shared = certificate.key_ids().len() > 1;
-            proved_id = (rule.proves(certificate, id) && !is_shared).then_some(id);
-            keyed = self.credentials.watch(certificate);
+            proved_id = rule.proves(certificate, id).then_some(id);
+            keyed = self.credentials.watch(&credentials, certificate);
         }
         let connection = ClientTlsIo {
             stream,

@@ -124,7 +124,7 @@ impl Credentials {
         chain: &[CertificateDer<'_>],
     ) -> io::Result<Vec<PeerCertificate>> {
         match (self.keys(), chain) {
-            (Some(keys), [own, ..]) => Ok(vec![PeerCertificate::parse(own)?.identified_by(keys)]),
+            (Some(keys), [own, ..]) => Ok(vec![PeerCertificate::parse(own)?.vouched_by(keys)]),
             _ => PeerCertificate::parse_all(chain),
         }
     }
@@ -209,11 +209,13 @@ impl RotatingCredentials {
         self.0.read().current.clone()
     }
 
-    /// Returns the signal that closes a connection to `peer`, if a node key identifies that peer.
-    pub(super) fn watch(&self, peer: &PeerCertificate) -> Option<Arc<KeyedConnection>> {
-        if peer.key_ids().is_empty() {
-            return None;
-        }
+    /// Returns the signal that closes a connection to `peer`, if the credentials of its `handshake` have node keys.
+    pub(super) fn watch(
+        &self,
+        handshake: &Credentials,
+        peer: &PeerCertificate,
+    ) -> Option<Arc<KeyedConnection>> {
+        handshake.keys()?;
         let Rotation {
             current,
             connections,

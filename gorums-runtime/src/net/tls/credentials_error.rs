@@ -41,6 +41,11 @@ pub enum CredentialsError {
     /// The credentials have both trusted CAs and node keys.
     #[error("the credentials have both trusted CAs and node keys; remove one of the two")]
     AuthoritiesAndKeys,
+    /// The certificate's key is among the node keys, but the certificate does not name its node.
+    #[error(
+        "the certificate of a node key must name its node; add the URI gorums://node/<id> to its subject alternative names"
+    )]
+    NoNodeId,
     /// The server name is neither a DNS name nor an IP address.
     #[error("the server name {name:?} is not valid; give a DNS name or an IP address")]
     ServerName {

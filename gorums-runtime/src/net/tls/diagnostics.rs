@@ -127,7 +127,7 @@ fn describe_problem(problem: &CertificateError) -> String {
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
             "is not valid for this purpose (extended key usage)".to_owned()
         }
-        problem if *problem == UNLISTED => "has a public key that is not among the node keys".to_owned(),
+        problem if *problem == UNLISTED => "has a public key that is not listed for the id in its URI gorums://node/<id>".to_owned(),
         CertificateError::Revoked => "has been revoked".to_owned(),
         // rustls 0.23 has no variant for this webpki error.
         CertificateError::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {

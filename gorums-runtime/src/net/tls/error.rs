@@ -75,9 +75,9 @@ pub enum TlsError {
         "TLS: the node's certificate is not signed by a trusted CA; add the node's CA to the credentials"
     )]
     UnknownAuthority,
-    /// The node's public key is not among the node keys of the credentials.
+    /// The credentials do not list the node's public key for the id in its certificate.
     #[error(
-        "TLS: the node's public key is not among the node keys; check the node's address and the key that is listed for it"
+        "TLS: the node's public key is not among the node keys of its id; check the node's address, its listed key, and the URI gorums://node/<id> in its certificate"
     )]
     UnknownKey,
     /// The node's certificate has expired, is not yet valid, or is otherwise invalid.
@@ -115,7 +115,9 @@ pub(super) const ACCESS_DENIED: &str = "access is denied";
 
 fn remedy(why: &str) -> &'static str {
     match why {
-        ACCESS_DENIED => "if the node has node keys, add this process's public key to them",
+        ACCESS_DENIED => {
+            "if the node has node keys, add this process's public key to them, for the id in its certificate"
+        }
         _ => "give this process a valid certificate from a CA that the node trusts",
     }
 }

@@ -7,19 +7,21 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime, alg_id};
-use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::sign::public_key_to_spki;
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
+use super::certificate::PeerCertificate;
 use crate::rpc::NodeId;
 
 const ED25519_KEY_BYTES: usize = 32;
 
-/// The error for a key that is not listed.
+/// The error for a certificate whose key is not listed for its id.
 pub(super) const UNLISTED: CertificateError = CertificateError::ApplicationVerificationFailure;
 
-/// The ids that each public key proves. A key is a SubjectPublicKeyInfo in DER.
+/// The ids for which each public key is listed. There are several if one node has copied another's key.
+///
+/// A key is a SubjectPublicKeyInfo in DER.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeKeys(HashMap<Vec<u8>, Vec<NodeId>>);
 
@@ -36,14 +38,21 @@ impl NodeKeys {
         }
     }
 
-    /// Returns the ids that `key` proves. There are several if one node has copied another's key.
-    pub(super) fn ids(&self, key: &[u8]) -> &[NodeId] {
-        self.0.get(key).map_or(&[], Vec::as_slice)
+    pub(super) fn contains(&self, key: &[u8]) -> bool {
+        self.0.contains_key(key)
+    }
+
+    /// Returns the id that `certificate` claims, if its key is listed for that id.
+    ///
+    /// The list alone cannot tell a key's owner from a node that has copied it. Only the owner can present the claim.
+    pub(super) fn proved_id(&self, certificate: &PeerCertificate) -> Option<NodeId> {
+        let listed = self.0.get(certificate.public_key())?;
+        certificate.node_id().filter(|id| listed.contains(id))
     }
 }
 
-/// A verifier that accepts the certificates of listed keys, and ignores their issuers, names and dates. rustls then
-/// checks that the peer holds the private key.
+/// A verifier that accepts certificates whose key is listed for their id, and ignores their issuers and dates. rustls
+/// then checks that the peer holds the private key.
 #[derive(Debug)]
 pub(super) struct KeyVerifier {
     pub(super) keys: Arc<NodeKeys>,
@@ -53,11 +62,10 @@ pub(super) struct KeyVerifier {
 
 impl KeyVerifier {
     fn verify(&self, certificate: &CertificateDer<'_>) -> Result<(), Error> {
-        let key = ParsedCertificate::try_from(certificate)?.subject_public_key_info();
-        match self.keys.ids(&key) {
-            [] => Err(UNLISTED.into()),
-            _ => Ok(()),
-        }
+        let certificate = PeerCertificate::parse(certificate);
+        let certificate = certificate.map_err(|_| CertificateError::BadEncoding)?;
+        let id = self.keys.proved_id(&certificate);
+        id.map(drop).ok_or(UNLISTED.into())
     }
 }
 

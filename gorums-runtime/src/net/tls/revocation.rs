@@ -46,8 +46,7 @@ impl KeyedConnections {
 
 impl KeyedConnection {
     fn revoke_unless_in(&self, keys: Option<&NodeKeys>) {
-        let listed = keys.map_or(&[][..], |keys| keys.ids(self.peer.public_key()));
-        if !self.peer.key_ids().iter().all(|id| listed.contains(id)) {
+        if keys.and_then(|keys| keys.proved_id(&self.peer)).is_none() {
             self.is_revoked.set();
         }
     }

@@ -54,7 +54,7 @@ const MAX_NAMES_BYTES: usize = 256;
 /// The rule that maps a certificate to a member.
 #[derive(Clone, Default)]
 pub(crate) enum IdentityRule {
-    /// Use the listed key or the `gorums://node/<id>` URI, or the host names if there is no such URI.
+    /// Use the `gorums://node/<id>` URI, or the host names if there is no such URI.
     #[default]
     Names,
     /// Use a function supplied by the user.
@@ -72,8 +72,7 @@ pub(crate) struct ClaimedMember<'a> {
 impl IdentityRule {
     /// Returns whether `certificate` proves `id` without relying on a host name.
     pub(crate) fn proves(&self, certificate: &PeerCertificate, id: NodeId) -> bool {
-        let has_key = matches!(self, Self::Names) && certificate.key_ids().contains(&id);
-        has_key || self.proved(certificate) == Some(id)
+        self.proved(certificate) == Some(id)
     }
 
     fn proved(&self, certificate: &PeerCertificate) -> Option<NodeId> {
@@ -92,7 +91,7 @@ impl IdentityRule {
     ) -> Result<(), String> {
         let (claimed, proved) = (member.id, self.proved(certificate));
         let is_by_host = matches!(self, Self::Names) && !certificate.has_node_uri();
-        if self.proves(certificate, claimed) || is_by_host && certificate.has_host(member.host) {
+        if proved == Some(claimed) || is_by_host && certificate.has_host(member.host) {
             return Ok(());
         }
         let problem = match proved {
