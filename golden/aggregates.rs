@@ -61,26 +61,6 @@ pub mod aggregates_gorums {
             self.0.nodes().map(AggregatesNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(AggregatesNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/aggregates.Aggregates/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(AggregatesNode(node)),
-            )
-        }
-
         /// Reads the values of the nodes.
         pub fn read_qc(
             &self,
@@ -162,13 +142,29 @@ pub mod aggregates_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`AggregatesNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct AggregatesHandle(AggregatesNode);
+
+    impl AggregatesHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: AggregatesNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `aggregates.Aggregates/ReadQC` on the node.
         pub fn read_qc(
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::ReadQc> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `aggregates.Aggregates/WritePerNode` on the node.
@@ -176,7 +172,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WritePerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `aggregates.Aggregates/ReadAsync` on the node.
@@ -184,7 +180,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::ReadAsync> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `aggregates.Aggregates/ReadQuorumCallAsync` on the node.
@@ -192,7 +188,29 @@ pub mod aggregates_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::ReadQuorumCallAsync> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for AggregatesHandle {
+        type Target = AggregatesNode;
+        fn deref(&self) -> &AggregatesNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for AggregatesConfiguration {
+        type Handle = AggregatesHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/aggregates.Aggregates/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> AggregatesHandle = |
+            node|
+        AggregatesHandle(AggregatesNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 
@@ -598,26 +616,6 @@ pub mod mixed_gorums {
             self.0.nodes().map(MixedNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(MixedNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/aggregates.Mixed/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(MixedNode(node)),
-            )
-        }
-
         /// Calls `aggregates.Mixed/Count` on every node; [`MixedQuorumSpec::count_qf`] computes the result.
         pub fn count(
             &self,
@@ -662,13 +660,29 @@ pub mod mixed_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`MixedNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct MixedHandle(MixedNode);
+
+    impl MixedHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: MixedNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `aggregates.Mixed/Count` on the node.
         pub fn count(
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::Count> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `aggregates.Mixed/Read` on the node.
@@ -676,7 +690,29 @@ pub mod mixed_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for MixedHandle {
+        type Target = MixedNode;
+        fn deref(&self) -> &MixedNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for MixedConfiguration<Q> {
+        type Handle = MixedHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/aggregates.Mixed/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> MixedHandle = |node| MixedHandle(
+            MixedNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 
@@ -919,26 +955,6 @@ pub mod deciding_gorums {
             self.0.nodes().map(DecidingNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(DecidingNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/aggregates.Deciding/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(DecidingNode(node)),
-            )
-        }
-
         /// The quorum function always receives the request.
         ///
         /// `per_node` returns the request for each node, or `None` to skip the node.
@@ -1006,13 +1022,29 @@ pub mod deciding_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`DecidingNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct DecidingHandle(DecidingNode);
+
+    impl DecidingHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: DecidingNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `aggregates.Deciding/CountOfEach` on the node.
         pub fn count_of_each(
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::CountOfEach> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `aggregates.Deciding/CountAsync` on the node.
@@ -1020,7 +1052,29 @@ pub mod deciding_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::CountAsync> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for DecidingHandle {
+        type Target = DecidingNode;
+        fn deref(&self) -> &DecidingNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for DecidingConfiguration<Q> {
+        type Handle = DecidingHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/aggregates.Deciding/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> DecidingHandle = |node| DecidingHandle(
+            DecidingNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 
@@ -1280,26 +1334,6 @@ pub mod named_gorums {
             self.0.nodes().map(NamedNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(NamedNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/aggregates.Named/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(NamedNode(node)),
-            )
-        }
-
         /// Calls `aggregates.Named/WithOptions` on every node; the caller chooses how to aggregate the replies.
         ///
         /// The name ends in an underscore because `with_options` is reserved on this type.
@@ -1356,6 +1390,22 @@ pub mod named_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`NamedNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct NamedHandle(NamedNode);
+
+    impl NamedHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: NamedNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `aggregates.Named/WithOptions` on the node.
         ///
@@ -1364,7 +1414,7 @@ pub mod named_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WithOptions> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `aggregates.Named/WithSpec` on the node.
@@ -1372,7 +1422,7 @@ pub mod named_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WithSpec> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `aggregates.Named/Async` on the node.
@@ -1381,7 +1431,29 @@ pub mod named_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::Async> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for NamedHandle {
+        type Target = NamedNode;
+        fn deref(&self) -> &NamedNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for NamedConfiguration {
+        type Handle = NamedHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/aggregates.Named/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NamedHandle = |node| NamedHandle(
+            NamedNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 
@@ -1615,26 +1687,6 @@ pub mod named_on_node_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = NamedOnNodeNode> + '_ {
             self.0.nodes().map(NamedOnNodeNode)
         }
-
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(NamedOnNodeNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/aggregates.NamedOnNode/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(NamedOnNodeNode(node)),
-            )
-        }
     }
 
     /// A client that calls the `aggregates.NamedOnNode` service on one node.
@@ -1670,6 +1722,44 @@ pub mod named_on_node_gorums {
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WithOptions> {
             gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`NamedOnNodeNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct NamedOnNodeHandle(NamedOnNodeNode);
+
+    impl NamedOnNodeHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: NamedOnNodeNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for NamedOnNodeHandle {
+        type Target = NamedOnNodeNode;
+        fn deref(&self) -> &NamedOnNodeNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for NamedOnNodeConfiguration {
+        type Handle = NamedOnNodeHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/aggregates.NamedOnNode/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NamedOnNodeHandle = |
+            node|
+        NamedOnNodeHandle(NamedOnNodeNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

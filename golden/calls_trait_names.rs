@@ -86,26 +86,6 @@ pub mod names_gorums {
             self.0.nodes().map(NamesNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(NamesNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/calls_trait_names.Names/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(NamesNode(node)),
-            )
-        }
-
         /// Calls `calls_trait_names.Names/type` on every node; [`NamesQuorumSpec::type_qf`] computes the result.
         pub fn r#type(
             &self,
@@ -163,22 +143,6 @@ pub mod names_gorums {
             self.0.as_node().id()
         }
 
-        /// Calls `calls_trait_names.Names/type` on the node.
-        pub fn r#type(
-            &self,
-            request: super::Message,
-        ) -> gorums_runtime::NodeCall<methods::Type> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
-        /// Calls `calls_trait_names.Names/Self` on the node.
-        pub fn self_(
-            &self,
-            request: super::Message,
-        ) -> gorums_runtime::NodeCall<methods::Self_> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
         /// Calls `calls_trait_names.Names/Clone` on the node.
         ///
         /// The name ends in an underscore because `clone` is reserved on this type.
@@ -188,10 +152,64 @@ pub mod names_gorums {
         ) -> gorums_runtime::NodeCall<methods::Clone> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
+    }
+
+    /// A [`NamesNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct NamesHandle(NamesNode);
+
+    impl NamesHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: NamesNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `calls_trait_names.Names/type` on the node.
+        pub fn r#type(
+            &self,
+            request: super::Message,
+        ) -> gorums_runtime::NodeCall<methods::Type> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+
+        /// Calls `calls_trait_names.Names/Self` on the node.
+        pub fn self_(
+            &self,
+            request: super::Message,
+        ) -> gorums_runtime::NodeCall<methods::Self_> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
 
         /// Sends `calls_trait_names.Names/Node` to the node without waiting for a reply.
         pub fn node(&self, request: super::Message) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Node>(&self.0, request)
+            gorums_runtime::Unicast::start::<methods::Node>(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for NamesHandle {
+        type Target = NamesNode;
+        fn deref(&self) -> &NamesNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for NamesConfiguration<Q> {
+        type Handle = NamesHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/calls_trait_names.Names/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NamesHandle = |node| NamesHandle(
+            NamesNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

@@ -502,26 +502,6 @@ pub mod comments_gorums {
             self.0.nodes().map(CommentsNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(CommentsNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/comments.Comments/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(CommentsNode(node)),
-            )
-        }
-
         /// Gets a\[0\]:
         ///
         /// ```text
@@ -570,13 +550,51 @@ pub mod comments_gorums {
         ) -> super::comments_client::CommentsClient<gorums_runtime::NodeChannel> {
             super::comments_client::CommentsClient::new(self.0.as_node().channel())
         }
+    }
+
+    /// A [`CommentsNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct CommentsHandle(CommentsNode);
+
+    impl CommentsHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: CommentsNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `comments.Comments/Get` on the node.
         pub fn get(
             &self,
             request: super::Commented,
         ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for CommentsHandle {
+        type Target = CommentsNode;
+        fn deref(&self) -> &CommentsNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for CommentsConfiguration<Q> {
+        type Handle = CommentsHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/comments.Comments/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> CommentsHandle = |node| CommentsHandle(
+            CommentsNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

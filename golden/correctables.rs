@@ -119,26 +119,6 @@ pub mod correctables_gorums {
             self.0.nodes().map(CorrectablesNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(CorrectablesNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/correctables.Correctables/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(CorrectablesNode(node)),
-            )
-        }
-
         /// Reads a value that gets better as replies arrive.
         ///
         /// The call starts immediately, without being awaited.
@@ -238,13 +218,29 @@ pub mod correctables_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`CorrectablesNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct CorrectablesHandle(CorrectablesNode);
+
+    impl CorrectablesHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: CorrectablesNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `correctables.Correctables/ReadCorrectable` on the node.
         pub fn read_correctable(
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::ReadCorrectable> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `correctables.Correctables/WritePerNode` on the node.
@@ -252,7 +248,29 @@ pub mod correctables_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WritePerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for CorrectablesHandle {
+        type Target = CorrectablesNode;
+        fn deref(&self) -> &CorrectablesNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for CorrectablesConfiguration<Q> {
+        type Handle = CorrectablesHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/correctables.Correctables/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> CorrectablesHandle = |
+            node|
+        CorrectablesHandle(CorrectablesNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

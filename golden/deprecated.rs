@@ -732,26 +732,6 @@ pub mod old_service_gorums {
             self.0.nodes().map(OldServiceNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(OldServiceNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/deprecated.OldService/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(OldServiceNode(node)),
-            )
-        }
-
         /// Calls `deprecated.OldService/Get` on every node; [`OldServiceQuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -795,13 +775,51 @@ pub mod old_service_gorums {
         ) -> super::old_service_client::OldServiceClient<gorums_runtime::NodeChannel> {
             super::old_service_client::OldServiceClient::new(self.0.as_node().channel())
         }
+    }
+
+    /// A [`OldServiceNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct OldServiceHandle(OldServiceNode);
+
+    impl OldServiceHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: OldServiceNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `deprecated.OldService/Get` on the node.
         pub fn get(
             &self,
             request: super::Apart,
         ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for OldServiceHandle {
+        type Target = OldServiceNode;
+        fn deref(&self) -> &OldServiceNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for OldServiceConfiguration<Q> {
+        type Handle = OldServiceHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/deprecated.OldService/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> OldServiceHandle = |
+            node|
+        OldServiceHandle(OldServiceNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 
@@ -1405,26 +1423,6 @@ pub mod new_service_gorums {
             self.0.nodes().map(NewServiceNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(NewServiceNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/deprecated.NewService/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(NewServiceNode(node)),
-            )
-        }
-
         /// Calls `deprecated.NewService/Get` on every node; [`NewServiceQuorumSpec::get_qf`] computes the result.
         ///
         /// `per_node` returns the request for each node, or `None` to skip the node.
@@ -1475,20 +1473,58 @@ pub mod new_service_gorums {
             super::new_service_client::NewServiceClient::new(self.0.as_node().channel())
         }
 
-        /// Calls `deprecated.NewService/Get` on the node.
-        pub fn get(
-            &self,
-            request: super::New,
-        ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
         /// Calls `deprecated.NewService/Set` on the node.
         pub fn set(
             &self,
             request: super::Old,
         ) -> gorums_runtime::NodeCall<methods::Set> {
             gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`NewServiceNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct NewServiceHandle(NewServiceNode);
+
+    impl NewServiceHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: NewServiceNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `deprecated.NewService/Get` on the node.
+        pub fn get(
+            &self,
+            request: super::New,
+        ) -> gorums_runtime::NodeCall<methods::Get> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for NewServiceHandle {
+        type Target = NewServiceNode;
+        fn deref(&self) -> &NewServiceNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for NewServiceConfiguration<Q> {
+        type Handle = NewServiceHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/deprecated.NewService/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NewServiceHandle = |
+            node|
+        NewServiceHandle(NewServiceNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

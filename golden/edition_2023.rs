@@ -192,26 +192,6 @@ pub mod edition2023_gorums {
             self.0.nodes().map(Edition2023Node)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(Edition2023Node) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/edition_2023.Edition2023/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(Edition2023Node(node)),
-            )
-        }
-
         /// Calls `edition_2023.Edition2023/Get` on every node; [`Edition2023QuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -248,13 +228,51 @@ pub mod edition2023_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`Edition2023Node`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct Edition2023Handle(Edition2023Node);
+
+    impl Edition2023Handle {
+        /// Creates a handle for `node`.
+        pub fn new(node: Edition2023Node) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `edition_2023.Edition2023/Get` on the node.
         pub fn get(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for Edition2023Handle {
+        type Target = Edition2023Node;
+        fn deref(&self) -> &Edition2023Node {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for Edition2023Configuration<Q> {
+        type Handle = Edition2023Handle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/edition_2023.Edition2023/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Edition2023Handle = |
+            node|
+        Edition2023Handle(Edition2023Node(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

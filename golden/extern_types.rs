@@ -64,26 +64,6 @@ pub mod store_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = StoreNode> + '_ {
             self.0.nodes().map(StoreNode)
         }
-
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(StoreNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/extern_types.Store/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(StoreNode(node)),
-            )
-        }
     }
 
     /// A client that calls the `extern_types.Store` service on one node.
@@ -114,6 +94,44 @@ pub mod store_gorums {
         /// Calls `extern_types.Store/Get` on the node.
         pub fn get(&self, request: ()) -> gorums_runtime::NodeCall<methods::Get> {
             gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`StoreNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct StoreHandle(StoreNode);
+
+    impl StoreHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: StoreNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for StoreHandle {
+        type Target = StoreNode;
+        fn deref(&self) -> &StoreNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for StoreConfiguration {
+        type Handle = StoreHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/extern_types.Store/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> StoreHandle = |node| StoreHandle(
+            StoreNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

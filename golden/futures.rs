@@ -120,26 +120,6 @@ pub mod futures_gorums {
             self.0.nodes().map(FuturesNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(FuturesNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/futures.Futures/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(FuturesNode(node)),
-            )
-        }
-
         /// Reads a value; the result can be awaited later.
         ///
         /// The call starts immediately, without being awaited.
@@ -230,13 +210,29 @@ pub mod futures_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`FuturesNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct FuturesHandle(FuturesNode);
+
+    impl FuturesHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: FuturesNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `futures.Futures/ReadFuture` on the node.
         pub fn read_future(
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::ReadFuture> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `futures.Futures/CountFuture` on the node.
@@ -244,7 +240,7 @@ pub mod futures_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::CountFuture> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `futures.Futures/WritePerNodeFuture` on the node.
@@ -252,7 +248,7 @@ pub mod futures_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WritePerNodeFuture> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `futures.Futures/CountAsync` on the node.
@@ -260,7 +256,29 @@ pub mod futures_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::CountAsync> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for FuturesHandle {
+        type Target = FuturesNode;
+        fn deref(&self) -> &FuturesNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for FuturesConfiguration<Q> {
+        type Handle = FuturesHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/futures.Futures/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> FuturesHandle = |node| FuturesHandle(
+            FuturesNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

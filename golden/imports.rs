@@ -112,26 +112,6 @@ pub mod imports_gorums {
             self.0.nodes().map(ImportsNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(ImportsNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/imports.Imports/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(ImportsNode(node)),
-            )
-        }
-
         /// Calls `imports.Imports/Get` on every node; [`ImportsQuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -201,13 +181,29 @@ pub mod imports_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`ImportsNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct ImportsHandle(ImportsNode);
+
+    impl ImportsHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: ImportsNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `imports.Imports/Get` on the node.
         pub fn get(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `imports.Imports/GetVersion` on the node.
@@ -215,7 +211,7 @@ pub mod imports_gorums {
             &self,
             request: super::types::Value,
         ) -> gorums_runtime::NodeCall<methods::GetVersion> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `imports.Imports/Count` on the node.
@@ -223,7 +219,7 @@ pub mod imports_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Count> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `imports.Imports/Name` on the node.
@@ -231,7 +227,29 @@ pub mod imports_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Name> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for ImportsHandle {
+        type Target = ImportsNode;
+        fn deref(&self) -> &ImportsNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for ImportsConfiguration<Q> {
+        type Handle = ImportsHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/imports.Imports/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> ImportsHandle = |node| ImportsHandle(
+            ImportsNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

@@ -388,26 +388,6 @@ pub mod type_service_gorums {
             self.0.nodes().map(TypeServiceNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(TypeServiceNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/keywords.type_service/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(TypeServiceNode(node)),
-            )
-        }
-
         /// Calls `keywords.type_service/type` on every node; [`TypeServiceQuorumSpec::type_qf`] computes the result.
         pub fn r#type(
             &self,
@@ -465,22 +445,6 @@ pub mod type_service_gorums {
             )
         }
 
-        /// Calls `keywords.type_service/type` on the node.
-        pub fn r#type(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::Type> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
-        /// Calls `keywords.type_service/Self` on the node.
-        pub fn self_(
-            &self,
-            request: super::Self_,
-        ) -> gorums_runtime::NodeCall<methods::Self_> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
         /// Calls `keywords.type_service/async` on the node.
         pub fn r#async(
             &self,
@@ -495,6 +459,60 @@ pub mod type_service_gorums {
             request: super::Self_,
         ) -> gorums_runtime::NodeCall<methods::Match> {
             gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`TypeServiceNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct TypeServiceHandle(TypeServiceNode);
+
+    impl TypeServiceHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: TypeServiceNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `keywords.type_service/type` on the node.
+        pub fn r#type(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Type> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+
+        /// Calls `keywords.type_service/Self` on the node.
+        pub fn self_(
+            &self,
+            request: super::Self_,
+        ) -> gorums_runtime::NodeCall<methods::Self_> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for TypeServiceHandle {
+        type Target = TypeServiceNode;
+        fn deref(&self) -> &TypeServiceNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for TypeServiceConfiguration<Q> {
+        type Handle = TypeServiceHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/keywords.type_service/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> TypeServiceHandle = |
+            node|
+        TypeServiceHandle(TypeServiceNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 
@@ -1061,26 +1079,6 @@ pub mod own_names_gorums {
             self.0.nodes().map(OwnNamesNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(OwnNamesNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/keywords.OwnNames/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(OwnNamesNode(node)),
-            )
-        }
-
         /// Calls `keywords.OwnNames/New` on every node; [`OwnNamesQuorumSpec::new_qf`] computes the result.
         ///
         /// The name ends in an underscore because `new` is reserved on this type.
@@ -1183,55 +1181,11 @@ pub mod own_names_gorums {
             super::own_names_client::OwnNamesClient::new(self.0.as_node().channel())
         }
 
-        /// Calls `keywords.OwnNames/New` on the node.
-        ///
-        /// The name ends in an underscore because `new` is reserved on this type.
-        pub fn new_(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::New> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
-        /// Calls `keywords.OwnNames/Id` on the node.
-        ///
-        /// The name ends in an underscore because `id` is reserved on this type.
-        pub fn id_(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::Id> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
         /// Calls `keywords.OwnNames/Node` on the node.
         pub fn node(
             &self,
             request: super::Type,
         ) -> gorums_runtime::NodeCall<methods::Node> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
-        /// Calls `keywords.OwnNames/Nodes` on the node.
-        pub fn nodes(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::Nodes> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
-        /// Calls `keywords.OwnNames/Configuration` on the node.
-        pub fn configuration(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::Configuration> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
-        /// Calls `keywords.OwnNames/Spec` on the node.
-        pub fn spec(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::Spec> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
@@ -1271,6 +1225,88 @@ pub mod own_names_gorums {
             request: super::Type,
         ) -> gorums_runtime::NodeCall<methods::ToOwned> {
             gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`OwnNamesNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct OwnNamesHandle(OwnNamesNode);
+
+    impl OwnNamesHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: OwnNamesNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `keywords.OwnNames/New` on the node.
+        ///
+        /// The name ends in an underscore because `new` is reserved on this type.
+        pub fn new_(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::New> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Id` on the node.
+        ///
+        /// The name ends in an underscore because `id` is reserved on this type.
+        pub fn id_(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Id> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Nodes` on the node.
+        pub fn nodes(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Nodes> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Configuration` on the node.
+        pub fn configuration(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Configuration> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Spec` on the node.
+        pub fn spec(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Spec> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for OwnNamesHandle {
+        type Target = OwnNamesNode;
+        fn deref(&self) -> &OwnNamesNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for OwnNamesConfiguration<Q> {
+        type Handle = OwnNamesHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/keywords.OwnNames/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> OwnNamesHandle = |node| OwnNamesHandle(
+            OwnNamesNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 
@@ -2002,26 +2038,6 @@ pub mod http_server2_gorums {
             self.0.nodes().map(HttpServer2Node)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(HttpServer2Node) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/keywords.HTTPServer2/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(HttpServer2Node(node)),
-            )
-        }
-
         /// Calls `keywords.HTTPServer2/into_disk` on every node; [`HttpServer2QuorumSpec::into_disk_qf`] computes the result.
         pub fn into_disk(
             &self,
@@ -2140,14 +2156,6 @@ pub mod http_server2_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
-        /// Calls `keywords.HTTPServer2/into_disk` on the node.
-        pub fn into_disk(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::IntoDisk> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
         /// Calls `keywords.HTTPServer2/Drop` on the node.
         pub fn drop(
             &self,
@@ -2162,6 +2170,52 @@ pub mod http_server2_gorums {
             request: super::Type,
         ) -> gorums_runtime::NodeCall<methods::Default> {
             gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`HttpServer2Node`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct HttpServer2Handle(HttpServer2Node);
+
+    impl HttpServer2Handle {
+        /// Creates a handle for `node`.
+        pub fn new(node: HttpServer2Node) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `keywords.HTTPServer2/into_disk` on the node.
+        pub fn into_disk(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::IntoDisk> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for HttpServer2Handle {
+        type Target = HttpServer2Node;
+        fn deref(&self) -> &HttpServer2Node {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for HttpServer2Configuration<Q> {
+        type Handle = HttpServer2Handle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/keywords.HTTPServer2/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> HttpServer2Handle = |
+            node|
+        HttpServer2Handle(HttpServer2Node(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 
@@ -2671,26 +2725,6 @@ pub mod unknown_gorums {
             self.0.nodes().map(UnknownNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(UnknownNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/keywords.Unknown/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(UnknownNode(node)),
-            )
-        }
-
         /// Calls `keywords.Unknown/Replies` on every node; [`UnknownQuorumSpec::replies_qf`] computes the result.
         pub fn replies(
             &self,
@@ -2742,13 +2776,51 @@ pub mod unknown_gorums {
         ) -> gorums_runtime::NodeCall<methods::Method> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
+    }
+
+    /// A [`UnknownNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct UnknownHandle(UnknownNode);
+
+    impl UnknownHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: UnknownNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `keywords.Unknown/Replies` on the node.
         pub fn replies(
             &self,
             request: super::Type,
         ) -> gorums_runtime::NodeCall<methods::Replies> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for UnknownHandle {
+        type Target = UnknownNode;
+        fn deref(&self) -> &UnknownNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for UnknownConfiguration<Q> {
+        type Handle = UnknownHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/keywords.Unknown/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> UnknownHandle = |node| UnknownHandle(
+            UnknownNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

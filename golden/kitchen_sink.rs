@@ -334,26 +334,6 @@ pub mod sink_gorums {
             self.0.nodes().map(SinkNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(SinkNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/kitchen_sink.Sink/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(SinkNode(node)),
-            )
-        }
-
         /// Takes \<anything>.
         pub fn take(
             &self,
@@ -414,12 +394,37 @@ pub mod sink_gorums {
             self.0.as_node().id()
         }
 
+        /// Calls `kitchen_sink.Sink/OldOne` on the node.
+        #[deprecated]
+        pub fn old_one(
+            &self,
+            request: ::gorums_runtime::prost_types::Timestamp,
+        ) -> gorums_runtime::NodeCall<methods::OldOne> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`SinkNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct SinkHandle(SinkNode);
+
+    impl SinkHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: SinkNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
         /// Calls `kitchen_sink.Sink/Take` on the node.
         pub fn take(
             &self,
             request: super::Everything,
         ) -> gorums_runtime::NodeCall<methods::Take> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `kitchen_sink.Sink/TakeInner` on the node.
@@ -427,7 +432,7 @@ pub mod sink_gorums {
             &self,
             request: super::everything::Inner,
         ) -> gorums_runtime::NodeCall<methods::TakeInner> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `kitchen_sink.Sink/Old` on the node.
@@ -436,16 +441,29 @@ pub mod sink_gorums {
             &self,
             request: super::Commented,
         ) -> gorums_runtime::NodeCall<methods::Old> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
+    }
 
-        /// Calls `kitchen_sink.Sink/OldOne` on the node.
-        #[deprecated]
-        pub fn old_one(
-            &self,
-            request: ::gorums_runtime::prost_types::Timestamp,
-        ) -> gorums_runtime::NodeCall<methods::OldOne> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+    impl std::ops::Deref for SinkHandle {
+        type Target = SinkNode;
+        fn deref(&self) -> &SinkNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for SinkConfiguration<Q> {
+        type Handle = SinkHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/kitchen_sink.Sink/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> SinkHandle = |node| SinkHandle(
+            SinkNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

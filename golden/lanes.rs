@@ -419,26 +419,6 @@ pub mod blobs_gorums {
             self.0.nodes().map(BlobsNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(BlobsNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/lanes.Blobs/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(BlobsNode(node)),
-            )
-        }
-
         /// Calls `lanes.Blobs/Announce` on every node; there are no replies.
         ///
         /// The call starts immediately, without being awaited.
@@ -586,10 +566,26 @@ pub mod blobs_gorums {
         pub fn hint(&self, request: super::Blob) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Hint>(&self.0, request)
         }
+    }
+
+    /// A [`BlobsNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct BlobsHandle(BlobsNode);
+
+    impl BlobsHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: BlobsNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Sends `lanes.Blobs/Announce` to the node without waiting for a reply.
         pub fn announce(&self, request: super::Blob) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Announce>(&self.0, request)
+            gorums_runtime::Unicast::start::<methods::Announce>(&self.0.0, request)
         }
 
         /// Calls `lanes.Blobs/Put` on the node.
@@ -597,7 +593,7 @@ pub mod blobs_gorums {
             &self,
             request: super::Blob,
         ) -> gorums_runtime::NodeCall<methods::Put> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `lanes.Blobs/PutAsync` on the node.
@@ -605,7 +601,7 @@ pub mod blobs_gorums {
             &self,
             request: super::Blob,
         ) -> gorums_runtime::NodeCall<methods::PutAsync> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `lanes.Blobs/Read` on the node.
@@ -613,7 +609,7 @@ pub mod blobs_gorums {
             &self,
             request: super::Blob,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `lanes.Blobs/ReadFuture` on the node.
@@ -621,7 +617,29 @@ pub mod blobs_gorums {
             &self,
             request: super::Blob,
         ) -> gorums_runtime::NodeCall<methods::ReadFuture> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for BlobsHandle {
+        type Target = BlobsNode;
+        fn deref(&self) -> &BlobsNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for BlobsConfiguration<Q> {
+        type Handle = BlobsHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/lanes.Blobs/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> BlobsHandle = |node| BlobsHandle(
+            BlobsNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

@@ -104,26 +104,6 @@ pub mod pinger_gorums {
             self.0.nodes().map(PingerNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(PingerNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/Pinger/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(PingerNode(node)),
-            )
-        }
-
         /// Calls `Pinger/Ping` on every node; [`PingerQuorumSpec::ping_qf`] computes the result.
         pub fn ping(
             &self,
@@ -161,20 +141,58 @@ pub mod pinger_gorums {
             self.0.as_node().id()
         }
 
-        /// Calls `Pinger/Ping` on the node.
-        pub fn ping(
-            &self,
-            request: super::Ping,
-        ) -> gorums_runtime::NodeCall<methods::Ping> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
         /// Calls `Pinger/PingOne` on the node.
         pub fn ping_one(
             &self,
             request: super::Ping,
         ) -> gorums_runtime::NodeCall<methods::PingOne> {
             gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`PingerNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct PingerHandle(PingerNode);
+
+    impl PingerHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: PingerNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `Pinger/Ping` on the node.
+        pub fn ping(
+            &self,
+            request: super::Ping,
+        ) -> gorums_runtime::NodeCall<methods::Ping> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for PingerHandle {
+        type Target = PingerNode;
+        fn deref(&self) -> &PingerNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for PingerConfiguration<Q> {
+        type Handle = PingerHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/Pinger/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> PingerHandle = |node| PingerHandle(
+            PingerNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

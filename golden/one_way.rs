@@ -729,26 +729,6 @@ pub mod one_way_gorums {
             self.0.nodes().map(OneWayNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(OneWayNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/one_way.OneWay/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(OneWayNode(node)),
-            )
-        }
-
         /// Appends an entry at every node.
         ///
         /// The call starts immediately, without being awaited.
@@ -847,16 +827,6 @@ pub mod one_way_gorums {
             super::one_way_client::OneWayClient::new(self.0.as_node().channel())
         }
 
-        /// Sends `one_way.OneWay/Append` to the node without waiting for a reply.
-        pub fn append(&self, request: super::Entry) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Append>(&self.0, request)
-        }
-
-        /// Sends `one_way.OneWay/AppendPerNode` to the node without waiting for a reply.
-        pub fn append_per_node(&self, request: super::Entry) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::AppendPerNode>(&self.0, request)
-        }
-
         /// Appends an entry at one node.
         ///
         /// The call starts immediately, without being awaited.
@@ -869,6 +839,54 @@ pub mod one_way_gorums {
         /// The call starts immediately, without being awaited.
         pub fn notify(&self, request: super::Entry) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Notify>(&self.0, request)
+        }
+    }
+
+    /// A [`OneWayNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct OneWayHandle(OneWayNode);
+
+    impl OneWayHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: OneWayNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Sends `one_way.OneWay/Append` to the node without waiting for a reply.
+        pub fn append(&self, request: super::Entry) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::Append>(&self.0.0, request)
+        }
+
+        /// Sends `one_way.OneWay/AppendPerNode` to the node without waiting for a reply.
+        pub fn append_per_node(&self, request: super::Entry) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::AppendPerNode>(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for OneWayHandle {
+        type Target = OneWayNode;
+        fn deref(&self) -> &OneWayNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for OneWayConfiguration {
+        type Handle = OneWayHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/one_way.OneWay/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> OneWayHandle = |node| OneWayHandle(
+            OneWayNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

@@ -144,26 +144,6 @@ pub mod asyncs_gorums {
             self.0.nodes().map(AsyncsNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(AsyncsNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/options_async.Asyncs/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(AsyncsNode(node)),
-            )
-        }
-
         /// Calls `options_async.Asyncs/Async` on every node; the caller chooses how to aggregate the replies.
         ///
         /// The call starts as soon as you choose an aggregation, without being awaited.
@@ -418,13 +398,29 @@ pub mod asyncs_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`AsyncsNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct AsyncsHandle(AsyncsNode);
+
+    impl AsyncsHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: AsyncsNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `options_async.Asyncs/Async` on the node.
         pub fn r#async(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Async> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncCustom` on the node.
@@ -432,7 +428,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncPerNode` on the node.
@@ -440,7 +436,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncPerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncPerNodeCustom` on the node.
@@ -448,7 +444,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncReqCustom` on the node.
@@ -456,7 +452,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncReqPerNodeCustom` on the node.
@@ -464,7 +460,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncOrdered` on the node.
@@ -472,7 +468,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncOrdered> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsync` on the node.
@@ -480,7 +476,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsync> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncCustom` on the node.
@@ -488,7 +484,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncPerNode` on the node.
@@ -496,7 +492,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncPerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncPerNodeCustom` on the node.
@@ -504,7 +500,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncReqCustom` on the node.
@@ -512,7 +508,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncReqPerNodeCustom` on the node.
@@ -520,7 +516,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncOrdered` on the node.
@@ -528,7 +524,29 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncOrdered> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for AsyncsHandle {
+        type Target = AsyncsNode;
+        fn deref(&self) -> &AsyncsNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for AsyncsConfiguration<Q> {
+        type Handle = AsyncsHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/options_async.Asyncs/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> AsyncsHandle = |node| AsyncsHandle(
+            AsyncsNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

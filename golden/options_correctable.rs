@@ -204,26 +204,6 @@ pub mod correctables_gorums {
             self.0.nodes().map(CorrectablesNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(CorrectablesNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/options_correctable.Correctables/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(CorrectablesNode(node)),
-            )
-        }
-
         /// Calls `options_correctable.Correctables/Correctable` on every node; [`CorrectablesQuorumSpec::correctable_qf`] computes each result and its level.
         ///
         /// The call starts immediately, without being awaited.
@@ -603,13 +583,29 @@ pub mod correctables_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`CorrectablesNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct CorrectablesHandle(CorrectablesNode);
+
+    impl CorrectablesHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: CorrectablesNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `options_correctable.Correctables/Correctable` on the node.
         pub fn correctable(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Correctable> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableCustom` on the node.
@@ -617,7 +613,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectablePerNode` on the node.
@@ -625,7 +621,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectablePerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectablePerNodeCustom` on the node.
@@ -633,7 +629,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectablePerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableReq` on the node.
@@ -641,7 +637,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableReq> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableReqCustom` on the node.
@@ -649,7 +645,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableReqPerNode` on the node.
@@ -657,7 +653,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableReqPerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableReqPerNodeCustom` on the node.
@@ -665,7 +661,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableOrdered` on the node.
@@ -673,7 +669,29 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableOrdered> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for CorrectablesHandle {
+        type Target = CorrectablesNode;
+        fn deref(&self) -> &CorrectablesNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for CorrectablesConfiguration<Q> {
+        type Handle = CorrectablesHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/options_correctable.Correctables/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> CorrectablesHandle = |
+            node|
+        CorrectablesHandle(CorrectablesNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

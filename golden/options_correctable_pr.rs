@@ -148,26 +148,6 @@ pub mod streamed_correctables_gorums {
             self.0.nodes().map(StreamedCorrectablesNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(StreamedCorrectablesNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/options_correctable_pr.StreamedCorrectables/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(StreamedCorrectablesNode(node)),
-            )
-        }
-
         /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePr` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_qf`] computes each result and its level.
         ///
         /// The call starts immediately, without being awaited.
@@ -369,6 +349,46 @@ pub mod streamed_correctables_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+    }
+
+    /// A [`StreamedCorrectablesNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct StreamedCorrectablesHandle(StreamedCorrectablesNode);
+
+    impl StreamedCorrectablesHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: StreamedCorrectablesNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for StreamedCorrectablesHandle {
+        type Target = StreamedCorrectablesNode;
+        fn deref(&self) -> &StreamedCorrectablesNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for StreamedCorrectablesConfiguration<Q> {
+        type Handle = StreamedCorrectablesHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/options_correctable_pr.StreamedCorrectables/each",
+        );
+        const HANDLE: fn(
+            gorums_runtime::codegen::NodeCaller,
+        ) -> StreamedCorrectablesHandle = |node| StreamedCorrectablesHandle(
+            StreamedCorrectablesNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

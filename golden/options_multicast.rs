@@ -49,26 +49,6 @@ pub mod multicasts_gorums {
             self.0.nodes().map(MulticastsNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(MulticastsNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/options_multicast.Multicasts/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(MulticastsNode(node)),
-            )
-        }
-
         /// Calls `options_multicast.Multicasts/MulticastStream` on every node; there are no replies.
         ///
         /// The call starts immediately, without being awaited.
@@ -187,10 +167,26 @@ pub mod multicasts_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`MulticastsNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct MulticastsHandle(MulticastsNode);
+
+    impl MulticastsHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: MulticastsNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Sends `options_multicast.Multicasts/Multicast` to the node without waiting for a reply.
         pub fn multicast(&self, request: super::Request) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Multicast>(&self.0, request)
+            gorums_runtime::Unicast::start::<methods::Multicast>(&self.0.0, request)
         }
 
         /// Sends `options_multicast.Multicasts/MulticastPerNode` to the node without waiting for a reply.
@@ -198,7 +194,9 @@ pub mod multicasts_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::MulticastPerNode>(&self.0, request)
+            gorums_runtime::Unicast::start::<
+                methods::MulticastPerNode,
+            >(&self.0.0, request)
         }
 
         /// Sends `options_multicast.Multicasts/MulticastOrdered` to the node without waiting for a reply.
@@ -206,7 +204,31 @@ pub mod multicasts_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::MulticastOrdered>(&self.0, request)
+            gorums_runtime::Unicast::start::<
+                methods::MulticastOrdered,
+            >(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for MulticastsHandle {
+        type Target = MulticastsNode;
+        fn deref(&self) -> &MulticastsNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for MulticastsConfiguration {
+        type Handle = MulticastsHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/options_multicast.Multicasts/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> MulticastsHandle = |
+            node|
+        MulticastsHandle(MulticastsNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

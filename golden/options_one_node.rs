@@ -48,26 +48,6 @@ pub mod one_node_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = OneNodeNode> + '_ {
             self.0.nodes().map(OneNodeNode)
         }
-
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(OneNodeNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/options_one_node.OneNode/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(OneNodeNode(node)),
-            )
-        }
     }
 
     /// A client that calls the `options_one_node.OneNode` service on one node.
@@ -160,6 +140,44 @@ pub mod one_node_gorums {
             request: super::Request,
         ) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::UnicastOrdered>(&self.0, request)
+        }
+    }
+
+    /// A [`OneNodeNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct OneNodeHandle(OneNodeNode);
+
+    impl OneNodeHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: OneNodeNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for OneNodeHandle {
+        type Target = OneNodeNode;
+        fn deref(&self) -> &OneNodeNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for OneNodeConfiguration {
+        type Handle = OneNodeHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/options_one_node.OneNode/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> OneNodeHandle = |node| OneNodeHandle(
+            OneNodeNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

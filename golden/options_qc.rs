@@ -146,26 +146,6 @@ pub mod quorum_calls_gorums {
             self.0.nodes().map(QuorumCallsNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(QuorumCallsNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/options_qc.QuorumCalls/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(QuorumCallsNode(node)),
-            )
-        }
-
         /// Calls `options_qc.QuorumCalls/Qc` on every node; [`QuorumCallsQuorumSpec::qc_qf`] computes the result.
         pub fn qc(
             &self,
@@ -314,13 +294,29 @@ pub mod quorum_calls_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`QuorumCallsNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct QuorumCallsHandle(QuorumCallsNode);
+
+    impl QuorumCallsHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: QuorumCallsNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `options_qc.QuorumCalls/Qc` on the node.
         pub fn qc(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Qc> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcCustom` on the node.
@@ -328,7 +324,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcPerNode` on the node.
@@ -336,7 +332,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcPerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcPerNodeCustom` on the node.
@@ -344,7 +340,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcReq` on the node.
@@ -352,7 +348,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcReq> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcReqCustom` on the node.
@@ -360,7 +356,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcReqPerNode` on the node.
@@ -368,7 +364,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcReqPerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcReqPerNodeCustom` on the node.
@@ -376,7 +372,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcOrdered` on the node.
@@ -384,7 +380,29 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcOrdered> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for QuorumCallsHandle {
+        type Target = QuorumCallsNode;
+        fn deref(&self) -> &QuorumCallsNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for QuorumCallsConfiguration<Q> {
+        type Handle = QuorumCallsHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/options_qc.QuorumCalls/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> QuorumCallsHandle = |
+            node|
+        QuorumCallsHandle(QuorumCallsNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

@@ -146,26 +146,6 @@ pub mod futures_gorums {
             self.0.nodes().map(FuturesNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(FuturesNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/options_qc_future.Futures/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(FuturesNode(node)),
-            )
-        }
-
         /// Calls `options_qc_future.Futures/QcFuture` on every node; [`FuturesQuorumSpec::qc_future_qf`] computes the result.
         ///
         /// The call starts immediately, without being awaited.
@@ -362,13 +342,29 @@ pub mod futures_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`FuturesNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct FuturesHandle(FuturesNode);
+
+    impl FuturesHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: FuturesNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `options_qc_future.Futures/QcFuture` on the node.
         pub fn qc_future(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFuture> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureCustom` on the node.
@@ -376,7 +372,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFuturePerNode` on the node.
@@ -384,7 +380,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFuturePerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFuturePerNodeCustom` on the node.
@@ -392,7 +388,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFuturePerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureReq` on the node.
@@ -400,7 +396,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureReq> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureReqCustom` on the node.
@@ -408,7 +404,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureReqPerNode` on the node.
@@ -416,7 +412,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureReqPerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureReqPerNodeCustom` on the node.
@@ -424,7 +420,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureOrdered` on the node.
@@ -432,7 +428,29 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureOrdered> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for FuturesHandle {
+        type Target = FuturesNode;
+        fn deref(&self) -> &FuturesNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for FuturesConfiguration<Q> {
+        type Handle = FuturesHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/options_qc_future.Futures/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> FuturesHandle = |node| FuturesHandle(
+            FuturesNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

@@ -144,26 +144,6 @@ pub mod aggregates_gorums {
             self.0.nodes().map(AggregatesNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(AggregatesNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/options_quorumcall.Aggregates/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(AggregatesNode(node)),
-            )
-        }
-
         /// Calls `options_quorumcall.Aggregates/QuorumCall` on every node; the caller chooses how to aggregate the replies.
         pub fn quorum_call(
             &self,
@@ -361,13 +341,29 @@ pub mod aggregates_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`AggregatesNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct AggregatesHandle(AggregatesNode);
+
+    impl AggregatesHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: AggregatesNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCall` on the node.
         pub fn quorum_call(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCall> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallCustom` on the node.
@@ -375,7 +371,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallPerNode` on the node.
@@ -383,7 +379,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallPerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallPerNodeCustom` on the node.
@@ -391,7 +387,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallReqCustom` on the node.
@@ -399,7 +395,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallReqPerNodeCustom` on the node.
@@ -407,7 +403,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallOrdered` on the node.
@@ -415,7 +411,29 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallOrdered> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for AggregatesHandle {
+        type Target = AggregatesNode;
+        fn deref(&self) -> &AggregatesNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for AggregatesConfiguration<Q> {
+        type Handle = AggregatesHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/options_quorumcall.Aggregates/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> AggregatesHandle = |
+            node|
+        AggregatesHandle(AggregatesNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

@@ -45,26 +45,6 @@ pub mod s_gorums {
             self.0.nodes().map(SNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(SNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/own_option_numbers.S/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(SNode(node)),
-            )
-        }
-
         /// Calls `own_option_numbers.S/A` on every node; the caller chooses how to aggregate the replies.
         pub fn a(&self, request: super::M) -> gorums_runtime::AggregateCall<methods::A> {
             gorums_runtime::AggregateCall::new(&self.0, request)
@@ -95,10 +75,48 @@ pub mod s_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`SNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct SHandle(SNode);
+
+    impl SHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: SNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `own_option_numbers.S/A` on the node.
         pub fn a(&self, request: super::M) -> gorums_runtime::NodeCall<methods::A> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for SHandle {
+        type Target = SNode;
+        fn deref(&self) -> &SNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for SConfiguration {
+        type Handle = SHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/own_option_numbers.S/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> SHandle = |node| SHandle(
+            SNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

@@ -91,26 +91,6 @@ pub mod storage_gorums {
             self.0.nodes().map(StorageNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(StorageNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/proto.Storage/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(StorageNode(node)),
-            )
-        }
-
         /// Reads from a quorum.
         pub fn read_qc(
             &self,
@@ -190,22 +170,6 @@ pub mod storage_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
-        /// Calls `proto.Storage/ReadQC` on the node.
-        pub fn read_qc(
-            &self,
-            request: super::ReadRequest,
-        ) -> gorums_runtime::NodeCall<methods::ReadQc> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
-        /// Calls `proto.Storage/WriteQC` on the node.
-        pub fn write_qc(
-            &self,
-            request: super::WriteRequest,
-        ) -> gorums_runtime::NodeCall<methods::WriteQc> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
         /// Writes to one node without waiting for a reply.
         ///
         /// The call starts immediately, without being awaited.
@@ -215,13 +179,67 @@ pub mod storage_gorums {
         ) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::WriteUnicast>(&self.0, request)
         }
+    }
+
+    /// A [`StorageNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct StorageHandle(StorageNode);
+
+    impl StorageHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: StorageNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `proto.Storage/ReadQC` on the node.
+        pub fn read_qc(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadQc> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+
+        /// Calls `proto.Storage/WriteQC` on the node.
+        pub fn write_qc(
+            &self,
+            request: super::WriteRequest,
+        ) -> gorums_runtime::NodeCall<methods::WriteQc> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
 
         /// Sends `proto.Storage/WriteMulticast` to the node without waiting for a reply.
         pub fn write_multicast(
             &self,
             request: super::WriteRequest,
         ) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::WriteMulticast>(&self.0, request)
+            gorums_runtime::Unicast::start::<methods::WriteMulticast>(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for StorageHandle {
+        type Target = StorageNode;
+        fn deref(&self) -> &StorageNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for StorageConfiguration {
+        type Handle = StorageHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/proto.Storage/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> StorageHandle = |node| StorageHandle(
+            StorageNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

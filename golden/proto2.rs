@@ -289,26 +289,6 @@ pub mod proto2_gorums {
             self.0.nodes().map(Proto2Node)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(Proto2Node) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/proto2.Proto2/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(Proto2Node(node)),
-            )
-        }
-
         /// Calls `proto2.Proto2/Get` on every node; [`Proto2QuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -345,13 +325,51 @@ pub mod proto2_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`Proto2Node`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct Proto2Handle(Proto2Node);
+
+    impl Proto2Handle {
+        /// Creates a handle for `node`.
+        pub fn new(node: Proto2Node) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `proto2.Proto2/Get` on the node.
         pub fn get(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for Proto2Handle {
+        type Target = Proto2Node;
+        fn deref(&self) -> &Proto2Node {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for Proto2Configuration<Q> {
+        type Handle = Proto2Handle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/proto2.Proto2/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Proto2Handle = |node| Proto2Handle(
+            Proto2Node(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

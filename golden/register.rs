@@ -405,26 +405,6 @@ pub mod register_gorums {
             self.0.nodes().map(RegisterNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(RegisterNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/register.Register/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(RegisterNode(node)),
-            )
-        }
-
         /// Reads the newest value of a quorum.
         pub fn read(
             &self,
@@ -527,12 +507,36 @@ pub mod register_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
+        /// Calls `register.Register/WriteNoQC` on the node.
+        pub fn write_no_qc(
+            &self,
+            request: super::State,
+        ) -> gorums_runtime::NodeCall<methods::WriteNoQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`RegisterNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct RegisterHandle(RegisterNode);
+
+    impl RegisterHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: RegisterNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
         /// Calls `register.Register/Read` on the node.
         pub fn read(
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `register.Register/ReadAgreed` on the node.
@@ -540,7 +544,7 @@ pub mod register_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadAgreed> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `register.Register/ReadForWrite` on the node.
@@ -548,7 +552,7 @@ pub mod register_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadForWrite> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `register.Register/Write` on the node.
@@ -556,7 +560,7 @@ pub mod register_gorums {
             &self,
             request: super::State,
         ) -> gorums_runtime::NodeCall<methods::Write> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `register.Register/WritePerNode` on the node.
@@ -564,15 +568,29 @@ pub mod register_gorums {
             &self,
             request: super::State,
         ) -> gorums_runtime::NodeCall<methods::WritePerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
+    }
 
-        /// Calls `register.Register/WriteNoQC` on the node.
-        pub fn write_no_qc(
-            &self,
-            request: super::State,
-        ) -> gorums_runtime::NodeCall<methods::WriteNoQc> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+    impl std::ops::Deref for RegisterHandle {
+        type Target = RegisterNode;
+        fn deref(&self) -> &RegisterNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for RegisterConfiguration<Q> {
+        type Handle = RegisterHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/register.Register/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> RegisterHandle = |node| RegisterHandle(
+            RegisterNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

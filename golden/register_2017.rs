@@ -170,26 +170,6 @@ pub mod register_gorums {
             self.0.nodes().map(RegisterNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(RegisterNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/register_2017.Register/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(RegisterNode(node)),
-            )
-        }
-
         /// Reads the latest state of a quorum.
         pub fn read(
             &self,
@@ -347,13 +327,29 @@ pub mod register_gorums {
         ) -> gorums_runtime::NodeCall<methods::ReadNoQc> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
+    }
+
+    /// A [`RegisterNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct RegisterHandle(RegisterNode);
+
+    impl RegisterHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: RegisterNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `register_2017.Register/Read` on the node.
         pub fn read(
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `register_2017.Register/ReadFuture` on the node.
@@ -361,7 +357,7 @@ pub mod register_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadFuture> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `register_2017.Register/ReadCustomReturn` on the node.
@@ -369,7 +365,7 @@ pub mod register_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadCustomReturn> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `register_2017.Register/ReadCorrectable` on the node.
@@ -377,7 +373,7 @@ pub mod register_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadCorrectable> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `register_2017.Register/Write` on the node.
@@ -385,7 +381,7 @@ pub mod register_gorums {
             &self,
             request: super::State,
         ) -> gorums_runtime::NodeCall<methods::Write> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `register_2017.Register/WriteFuture` on the node.
@@ -393,7 +389,7 @@ pub mod register_gorums {
             &self,
             request: super::State,
         ) -> gorums_runtime::NodeCall<methods::WriteFuture> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `register_2017.Register/WritePerNode` on the node.
@@ -401,7 +397,29 @@ pub mod register_gorums {
             &self,
             request: super::State,
         ) -> gorums_runtime::NodeCall<methods::WritePerNode> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for RegisterHandle {
+        type Target = RegisterNode;
+        fn deref(&self) -> &RegisterNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for RegisterConfiguration<Q> {
+        type Handle = RegisterHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/register_2017.Register/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> RegisterHandle = |node| RegisterHandle(
+            RegisterNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

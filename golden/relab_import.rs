@@ -223,26 +223,6 @@ pub mod relab_gorums {
             self.0.nodes().map(RelabNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(RelabNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/relab_import.Relab/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(RelabNode(node)),
-            )
-        }
-
         /// Calls `relab_import.Relab/Get` on every node; [`RelabQuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -286,13 +266,51 @@ pub mod relab_gorums {
         ) -> super::relab_client::RelabClient<gorums_runtime::NodeChannel> {
             super::relab_client::RelabClient::new(self.0.as_node().channel())
         }
+    }
+
+    /// A [`RelabNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct RelabHandle(RelabNode);
+
+    impl RelabHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: RelabNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `relab_import.Relab/Get` on the node.
         pub fn get(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for RelabHandle {
+        type Target = RelabNode;
+        fn deref(&self) -> &RelabNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for RelabConfiguration<Q> {
+        type Handle = RelabHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/relab_import.Relab/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> RelabHandle = |node| RelabHandle(
+            RelabNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

@@ -53,26 +53,6 @@ pub mod limited_gorums {
             self.0.nodes().map(LimitedNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each_<T, E, F>(
-            &self,
-            steps: impl FnOnce(LimitedNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/size_limits.Limited/each_",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(LimitedNode(node)),
-            )
-        }
-
         /// Calls `size_limits.Limited/Both` on every node; the caller chooses how to aggregate the replies.
         pub fn both(
             &self,
@@ -133,14 +113,6 @@ pub mod limited_gorums {
             self.0.as_node().id()
         }
 
-        /// Calls `size_limits.Limited/Both` on the node.
-        pub fn both(
-            &self,
-            request: super::Blob,
-        ) -> gorums_runtime::NodeCall<methods::Both> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
         /// Calls `size_limits.Limited/Upload` on the node with a stream of requests.
         pub fn upload(
             &self,
@@ -150,10 +122,34 @@ pub mod limited_gorums {
         ) -> gorums_runtime::NodeCall<methods::Upload> {
             gorums_runtime::NodeCall::upload(&self.0, requests)
         }
+    }
+
+    /// A [`LimitedNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct LimitedHandle(LimitedNode);
+
+    impl LimitedHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: LimitedNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `size_limits.Limited/Both` on the node.
+        pub fn both(
+            &self,
+            request: super::Blob,
+        ) -> gorums_runtime::NodeCall<methods::Both> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
 
         /// Sends `size_limits.Limited/Tell` to the node without waiting for a reply.
         pub fn tell(&self, request: super::Blob) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Tell>(&self.0, request)
+            gorums_runtime::Unicast::start::<methods::Tell>(&self.0.0, request)
         }
 
         /// Calls `size_limits.Limited/Each` on the node.
@@ -161,7 +157,29 @@ pub mod limited_gorums {
             &self,
             request: super::Blob,
         ) -> gorums_runtime::NodeCall<methods::Each> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for LimitedHandle {
+        type Target = LimitedNode;
+        fn deref(&self) -> &LimitedNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for LimitedConfiguration {
+        type Handle = LimitedHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/size_limits.Limited/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> LimitedHandle = |node| LimitedHandle(
+            LimitedNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

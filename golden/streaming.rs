@@ -727,26 +727,6 @@ pub mod transfer_gorums {
             self.0.nodes().map(TransferNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(TransferNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/streaming.Transfer/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(TransferNode(node)),
-            )
-        }
-
         /// Calls `streaming.Transfer/Confirm` on every node; [`TransferQuorumSpec::confirm_qf`] computes the result.
         pub fn confirm(
             &self,
@@ -808,13 +788,51 @@ pub mod transfer_gorums {
         ) -> gorums_runtime::NodeCall<methods::Upload> {
             gorums_runtime::NodeCall::upload(&self.0, requests)
         }
+    }
+
+    /// A [`TransferNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct TransferHandle(TransferNode);
+
+    impl TransferHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: TransferNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `streaming.Transfer/Confirm` on the node.
         pub fn confirm(
             &self,
             request: super::Receipt,
         ) -> gorums_runtime::NodeCall<methods::Confirm> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for TransferHandle {
+        type Target = TransferNode;
+        fn deref(&self) -> &TransferNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for TransferConfiguration<Q> {
+        type Handle = TransferHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/streaming.Transfer/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> TransferHandle = |node| TransferHandle(
+            TransferNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

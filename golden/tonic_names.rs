@@ -366,26 +366,6 @@ pub mod body_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = BodyNode> + '_ {
             self.0.nodes().map(BodyNode)
         }
-
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(BodyNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/tonic_names.Body/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(BodyNode(node)),
-            )
-        }
     }
 
     /// A client that calls the `tonic_names.Body` service on one node.
@@ -423,6 +403,44 @@ pub mod body_gorums {
         /// Calls `tonic_names.Body/A` on the node.
         pub fn a(&self, request: super::M) -> gorums_runtime::NodeCall<methods::A> {
             gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`BodyNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct BodyHandle(BodyNode);
+
+    impl BodyHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: BodyNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for BodyHandle {
+        type Target = BodyNode;
+        fn deref(&self) -> &BodyNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for BodyConfiguration {
+        type Handle = BodyHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/tonic_names.Body/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> BodyHandle = |node| BodyHandle(
+            BodyNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 
@@ -839,26 +857,6 @@ pub mod context_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = ContextNode> + '_ {
             self.0.nodes().map(ContextNode)
         }
-
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(ContextNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/tonic_names.context/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(ContextNode(node)),
-            )
-        }
     }
 
     /// A client that calls the `tonic_names.context` service on one node.
@@ -891,6 +889,44 @@ pub mod context_gorums {
             &self,
         ) -> super::context_client::ContextClient<gorums_runtime::NodeChannel> {
             super::context_client::ContextClient::new(self.0.as_node().channel())
+        }
+    }
+
+    /// A [`ContextNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct ContextHandle(ContextNode);
+
+    impl ContextHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: ContextNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for ContextHandle {
+        type Target = ContextNode;
+        fn deref(&self) -> &ContextNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for ContextConfiguration {
+        type Handle = ContextHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/tonic_names.context/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> ContextHandle = |node| ContextHandle(
+            ContextNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 
@@ -1420,26 +1456,6 @@ pub mod t_gorums {
             self.0.nodes().map(TNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(TNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/tonic_names.T/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(TNode(node)),
-            )
-        }
-
         /// Calls `tonic_names.T/A` on every node; [`TQuorumSpec::a_qf`] computes the result.
         pub fn a(&self, request: super::M) -> gorums_runtime::QuorumCall<methods::A, Q>
         where
@@ -1486,15 +1502,53 @@ pub mod t_gorums {
         pub fn client(&self) -> super::t_client::TClient<gorums_runtime::NodeChannel> {
             super::t_client::TClient::new(self.0.as_node().channel())
         }
+    }
+
+    /// A [`TNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct THandle(TNode);
+
+    impl THandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: TNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `tonic_names.T/A` on the node.
         pub fn a(&self, request: super::M) -> gorums_runtime::NodeCall<methods::A> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `tonic_names.T/_1` on the node.
         pub fn _1(&self, request: super::M) -> gorums_runtime::NodeCall<methods::_1> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for THandle {
+        type Target = TNode;
+        fn deref(&self) -> &TNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for TConfiguration<Q> {
+        type Handle = THandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/tonic_names.T/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> THandle = |node| THandle(
+            TNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 
@@ -1946,26 +2000,6 @@ pub mod b_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = BNode> + '_ {
             self.0.nodes().map(BNode)
         }
-
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(BNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/tonic_names.B/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(BNode(node)),
-            )
-        }
     }
 
     /// A client that calls the `tonic_names.B` service on one node.
@@ -1996,6 +2030,44 @@ pub mod b_gorums {
         /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(&self) -> super::b_client::BClient<gorums_runtime::NodeChannel> {
             super::b_client::BClient::new(self.0.as_node().channel())
+        }
+    }
+
+    /// A [`BNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct BHandle(BNode);
+
+    impl BHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: BNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for BHandle {
+        type Target = BNode;
+        fn deref(&self) -> &BNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for BConfiguration {
+        type Handle = BHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/tonic_names.B/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> BHandle = |node| BHandle(
+            BNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 
@@ -2408,26 +2480,6 @@ pub mod self_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = SelfNode> + '_ {
             self.0.nodes().map(SelfNode)
         }
-
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(SelfNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/tonic_names.Self/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(SelfNode(node)),
-            )
-        }
     }
 
     /// A client that calls the `tonic_names.Self` service on one node.
@@ -2465,6 +2517,44 @@ pub mod self_gorums {
         /// Calls `tonic_names.Self/A` on the node.
         pub fn a(&self, request: super::M) -> gorums_runtime::NodeCall<methods::A> {
             gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`SelfNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct SelfHandle(SelfNode);
+
+    impl SelfHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: SelfNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for SelfHandle {
+        type Target = SelfNode;
+        fn deref(&self) -> &SelfNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for SelfConfiguration {
+        type Handle = SelfHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/tonic_names.Self/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> SelfHandle = |node| SelfHandle(
+            SelfNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 
@@ -2875,26 +2965,6 @@ pub mod read_svc_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = ReadSvcNode> + '_ {
             self.0.nodes().map(ReadSvcNode)
         }
-
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(ReadSvcNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/tonic_names.ReadSvc/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(ReadSvcNode(node)),
-            )
-        }
     }
 
     /// A client that calls the `tonic_names.ReadSvc` service on one node.
@@ -2937,6 +3007,44 @@ pub mod read_svc_gorums {
             > + Send + 'static,
         ) -> gorums_runtime::NodeCall<methods::Read> {
             gorums_runtime::NodeCall::upload(&self.0, requests)
+        }
+    }
+
+    /// A [`ReadSvcNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct ReadSvcHandle(ReadSvcNode);
+
+    impl ReadSvcHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: ReadSvcNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for ReadSvcHandle {
+        type Target = ReadSvcNode;
+        fn deref(&self) -> &ReadSvcNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for ReadSvcConfiguration {
+        type Handle = ReadSvcHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/tonic_names.ReadSvc/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> ReadSvcHandle = |node| ReadSvcHandle(
+            ReadSvcNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

@@ -106,26 +106,6 @@ pub mod log_gorums {
             self.0.nodes().map(LogNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(LogNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/two_services.Log/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(LogNode(node)),
-            )
-        }
-
         /// Calls `two_services.Log/Append` on every node; [`LogQuorumSpec::append_qf`] computes the result.
         pub fn append(
             &self,
@@ -171,22 +151,60 @@ pub mod log_gorums {
             self.0.as_node().id()
         }
 
+        /// Calls `two_services.Log/Clear` on the node.
+        pub fn clear(&self, request: ()) -> gorums_runtime::NodeCall<methods::Clear> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`LogNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct LogHandle(LogNode);
+
+    impl LogHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: LogNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
         /// Calls `two_services.Log/Append` on the node.
         pub fn append(
             &self,
             request: super::Entry,
         ) -> gorums_runtime::NodeCall<methods::Append> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `two_services.Log/Last` on the node.
         pub fn last(&self, request: ()) -> gorums_runtime::NodeCall<methods::Last> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
+    }
 
-        /// Calls `two_services.Log/Clear` on the node.
-        pub fn clear(&self, request: ()) -> gorums_runtime::NodeCall<methods::Clear> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+    impl std::ops::Deref for LogHandle {
+        type Target = LogNode;
+        fn deref(&self) -> &LogNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for LogConfiguration<Q> {
+        type Handle = LogHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/two_services.Log/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> LogHandle = |node| LogHandle(
+            LogNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 
@@ -373,26 +391,6 @@ pub mod journal_gorums {
             self.0.nodes().map(JournalNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(JournalNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/two_services.Journal/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(JournalNode(node)),
-            )
-        }
-
         /// Calls `two_services.Journal/Clear` on every node; [`JournalQuorumSpec::clear_qf`] computes the result.
         pub fn clear(&self, request: ()) -> gorums_runtime::QuorumCall<methods::Clear, Q>
         where
@@ -439,10 +437,48 @@ pub mod journal_gorums {
         pub fn last(&self, request: ()) -> gorums_runtime::NodeCall<methods::Last> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
+    }
+
+    /// A [`JournalNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct JournalHandle(JournalNode);
+
+    impl JournalHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: JournalNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `two_services.Journal/Clear` on the node.
         pub fn clear(&self, request: ()) -> gorums_runtime::NodeCall<methods::Clear> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for JournalHandle {
+        type Target = JournalNode;
+        fn deref(&self) -> &JournalNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for JournalConfiguration<Q> {
+        type Handle = JournalHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/two_services.Journal/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> JournalHandle = |node| JournalHandle(
+            JournalNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 
@@ -585,26 +621,6 @@ pub mod nothing_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = NothingNode> + '_ {
             self.0.nodes().map(NothingNode)
         }
-
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(NothingNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/two_services.Nothing/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(NothingNode(node)),
-            )
-        }
     }
 
     /// A client that calls the `two_services.Nothing` service on one node.
@@ -630,6 +646,44 @@ pub mod nothing_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
+        }
+    }
+
+    /// A [`NothingNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct NothingHandle(NothingNode);
+
+    impl NothingHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: NothingNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for NothingHandle {
+        type Target = NothingNode;
+        fn deref(&self) -> &NothingNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for NothingConfiguration {
+        type Handle = NothingHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/two_services.Nothing/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NothingHandle = |node| NothingHandle(
+            NothingNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

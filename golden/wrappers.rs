@@ -103,26 +103,6 @@ pub mod wrappers_gorums {
             self.0.nodes().map(WrappersNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(WrappersNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/wrappers.Wrappers/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(WrappersNode(node)),
-            )
-        }
-
         /// Calls `wrappers.Wrappers/Text` on every node; [`WrappersQuorumSpec::text_qf`] computes the result.
         pub fn text(
             &self,
@@ -193,13 +173,29 @@ pub mod wrappers_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
+    }
+
+    /// A [`WrappersNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct WrappersHandle(WrappersNode);
+
+    impl WrappersHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: WrappersNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `wrappers.Wrappers/Text` on the node.
         pub fn text(
             &self,
             request: ::gorums_runtime::prost::alloc::string::String,
         ) -> gorums_runtime::NodeCall<methods::Text> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `wrappers.Wrappers/Raw` on the node.
@@ -207,12 +203,34 @@ pub mod wrappers_gorums {
             &self,
             request: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
         ) -> gorums_runtime::NodeCall<methods::Raw> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `wrappers.Wrappers/Number` on the node.
         pub fn number(&self, request: u64) -> gorums_runtime::NodeCall<methods::Number> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for WrappersHandle {
+        type Target = WrappersNode;
+        fn deref(&self) -> &WrappersNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for WrappersConfiguration<Q> {
+        type Handle = WrappersHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/wrappers.Wrappers/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> WrappersHandle = |node| WrappersHandle(
+            WrappersNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

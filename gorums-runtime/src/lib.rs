@@ -134,8 +134,8 @@ pub use prost_types;
 pub use tonic;
 
 pub use client::call::{
-    AggregateCall, AsyncCall, Correctable, Correction, Multicast, NodeCall, QuorumCall, Replies,
-    Unicast,
+    AggregateCall, AsyncCall, Correctable, Correction, Each, Multicast, NodeCall, QuorumCall,
+    Replies, Unicast,
 };
 pub use client::configuration::{Configuration, ConfigurationWatch, Membership};
 pub use client::manager::{Manager, ManagerBuilder};

@@ -42,7 +42,8 @@ impl Committee {
     pub fn new(epoch: u64, members: Vec<Member>) -> Result<Self, QuorumError> {
         let stakes = || members.iter().map(|member| (member.id, member.stake));
         let two_thirds = Quorums::weights(stakes(), Share::more_than(2, 3))?;
-        let one_third = Quorums::weights(stakes(), Share::more_than(1, 3))?;
+        let total: u128 = stakes().map(|(_, stake)| u128::from(stake)).sum();
+        let one_third = Quorums::weights(stakes(), Share::at_least(total.div_ceil(3)))?;
         Ok(Self {
             epoch,
             members,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ed25519_dalek::SigningKey;
 use gorums_runtime::errors::{ManagerError, NodeError, QuorumCallError};
 use gorums_runtime::tonic::Code;
-use gorums_runtime::{CallOptions, Manager, NodeId};
+use gorums_runtime::{CallOptions, Each, Manager, NodeId};
 
 use crate::committee::Committee;
 use crate::proto::validator_gorums::ValidatorConfiguration;

@@ -489,26 +489,6 @@ pub mod storage_gorums {
             self.0.nodes().map(StorageNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(StorageNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/proto.Storage/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(StorageNode(node)),
-            )
-        }
-
         /// Reads the newest value of a key that a majority of the replicas have.
         pub fn read_qc(
             &self,
@@ -627,22 +607,6 @@ pub mod storage_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
-        /// Calls `proto.Storage/ReadQC` on the node.
-        pub fn read_qc(
-            &self,
-            request: super::ReadRequest,
-        ) -> gorums_runtime::NodeCall<methods::ReadQc> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
-        /// Calls `proto.Storage/WriteQC` on the node.
-        pub fn write_qc(
-            &self,
-            request: super::WriteRequest,
-        ) -> gorums_runtime::NodeCall<methods::WriteQc> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
         /// Sends a value to one replica, without waiting for a reply.
         ///
         /// The call starts immediately, without being awaited.
@@ -652,13 +616,45 @@ pub mod storage_gorums {
         ) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::WriteUnicast>(&self.0, request)
         }
+    }
+
+    /// A [`StorageNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct StorageHandle(StorageNode);
+
+    impl StorageHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: StorageNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `proto.Storage/ReadQC` on the node.
+        pub fn read_qc(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadQc> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+
+        /// Calls `proto.Storage/WriteQC` on the node.
+        pub fn write_qc(
+            &self,
+            request: super::WriteRequest,
+        ) -> gorums_runtime::NodeCall<methods::WriteQc> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
 
         /// Sends `proto.Storage/WriteMulticast` to the node without waiting for a reply.
         pub fn write_multicast(
             &self,
             request: super::WriteRequest,
         ) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::WriteMulticast>(&self.0, request)
+            gorums_runtime::Unicast::start::<methods::WriteMulticast>(&self.0.0, request)
         }
 
         /// Calls `proto.Storage/ReadNestedQC` on the node.
@@ -666,7 +662,7 @@ pub mod storage_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadNestedQc> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `proto.Storage/WriteNestedMulticast` on the node.
@@ -674,7 +670,29 @@ pub mod storage_gorums {
             &self,
             request: super::WriteRequest,
         ) -> gorums_runtime::NodeCall<methods::WriteNestedMulticast> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for StorageHandle {
+        type Target = StorageNode;
+        fn deref(&self) -> &StorageNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for StorageConfiguration<Q> {
+        type Handle = StorageHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/proto.Storage/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> StorageHandle = |node| StorageHandle(
+            StorageNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 
@@ -1110,26 +1128,6 @@ pub mod membership_gorums {
             self.0.nodes().map(MembershipNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(MembershipNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/proto.Membership/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(MembershipNode(node)),
-            )
-        }
-
         /// Lists the members of the replica's system, and which of them it is connected to.
         pub fn peers(
             &self,
@@ -1171,17 +1169,55 @@ pub mod membership_gorums {
             super::membership_client::MembershipClient::new(self.0.as_node().channel())
         }
 
-        /// Calls `proto.Membership/Peers` on the node.
-        pub fn peers(&self, request: ()) -> gorums_runtime::NodeCall<methods::Peers> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
         /// Reports each new value of a key to the caller from now on, as a call of `Written`.
         pub fn watch(
             &self,
             request: super::WatchRequest,
         ) -> gorums_runtime::NodeCall<methods::Watch> {
             gorums_runtime::NodeCall::new(&self.0, request)
+        }
+    }
+
+    /// A [`MembershipNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct MembershipHandle(MembershipNode);
+
+    impl MembershipHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: MembershipNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `proto.Membership/Peers` on the node.
+        pub fn peers(&self, request: ()) -> gorums_runtime::NodeCall<methods::Peers> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for MembershipHandle {
+        type Target = MembershipNode;
+        fn deref(&self) -> &MembershipNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for MembershipConfiguration {
+        type Handle = MembershipHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/proto.Membership/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> MembershipHandle = |
+            node|
+        MembershipHandle(MembershipNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 
@@ -1419,26 +1455,6 @@ pub mod watcher_gorums {
             self.0.nodes().map(WatcherNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(WatcherNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/proto.Watcher/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(WatcherNode(node)),
-            )
-        }
-
         /// Reports a new value of a key that the client watches.
         ///
         /// The call starts immediately, without being awaited.
@@ -1484,10 +1500,48 @@ pub mod watcher_gorums {
         ) -> super::watcher_client::WatcherClient<gorums_runtime::NodeChannel> {
             super::watcher_client::WatcherClient::new(self.0.as_node().channel())
         }
+    }
+
+    /// A [`WatcherNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct WatcherHandle(WatcherNode);
+
+    impl WatcherHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: WatcherNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Sends `proto.Watcher/Written` to the node without waiting for a reply.
         pub fn written(&self, request: super::WriteRequest) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Written>(&self.0, request)
+            gorums_runtime::Unicast::start::<methods::Written>(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for WatcherHandle {
+        type Target = WatcherNode;
+        fn deref(&self) -> &WatcherNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for WatcherConfiguration {
+        type Handle = WatcherHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/proto.Watcher/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> WatcherHandle = |node| WatcherHandle(
+            WatcherNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

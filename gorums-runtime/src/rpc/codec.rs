@@ -8,6 +8,7 @@ use prost::Message;
 use tonic::Status;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
+use super::size_limit::MessageSize;
 use crate::util::{Panicked, catch_panic, decode_error};
 
 /// A type-erased request or reply, for code such as interceptors that handles every method.
@@ -99,7 +100,24 @@ impl fmt::Debug for AnyMessage {
 
 /// A tonic codec that encodes any message, and returns received messages as raw bytes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AnyCodec;
+pub(crate) struct AnyCodec {
+    limit: MessageSize,
+    kind: &'static str,
+}
+
+impl AnyCodec {
+    /// Creates a codec that receives requests up to `limit`.
+    pub(crate) fn for_requests(limit: MessageSize) -> Self {
+        let kind = "request";
+        Self { limit, kind }
+    }
+
+    /// Creates a codec that receives replies up to `limit`.
+    pub(crate) fn for_replies(limit: MessageSize) -> Self {
+        let kind = "reply";
+        Self { limit, kind }
+    }
+}
 
 impl Codec for AnyCodec {
     type Encode = AnyMessage;
@@ -108,11 +126,11 @@ impl Codec for AnyCodec {
     type Decoder = Self;
 
     fn encoder(&mut self) -> Self {
-        Self
+        *self
     }
 
     fn decoder(&mut self) -> Self {
-        Self
+        *self
     }
 }
 
@@ -131,6 +149,7 @@ impl Decoder for AnyCodec {
     type Error = Status;
 
     fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
+        self.limit.check(self.kind, buffer.remaining())?;
         Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
     }
 }

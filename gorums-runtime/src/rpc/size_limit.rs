@@ -96,6 +96,13 @@ impl MessageSize {
         self.max_bytes
     }
 
+    /// Returns the limit for tonic, which also applies it to a compressed message. Compression can enlarge a message, which
+    /// matters under the tight limit of a method. The decoder must then [`check`](Self::check) the exact size.
+    pub(crate) fn max_frame_bytes(self) -> usize {
+        let overhead = self.max_bytes / 128 + 128;
+        (self.max_bytes).saturating_add(if self.is_of_method { overhead } else { 0 })
+    }
+
     /// Returns the limit for a whole node stream message, including its envelope.
     pub(crate) fn max_stream_message_bytes(self) -> usize {
         self.max_bytes.saturating_add(MAX_ENVELOPE_BYTES)
@@ -136,9 +143,9 @@ impl MessageSize {
     pub(crate) fn explain(self, status: Status, kind: &str) -> Status {
         let message = status.message();
         match parse_size_error(message) {
-            Some((bytes, limit)) if limit == self.max_bytes => self.exceeded(kind, bytes),
+            Some((bytes, limit)) if limit == self.max_frame_bytes() => self.exceeded(kind, bytes),
             // The decompressed size is unknown.
-            _ if parse_decompression_error(message) == Some(self.max_bytes) => {
+            _ if parse_decompression_error(message) == Some(self.max_frame_bytes()) => {
                 self.exceeded_by(kind, &"too many")
             }
             _ => status,

@@ -12,8 +12,6 @@ use tonic::server::NamedService;
 use tonic_reflection::server::{Builder, v1, v1alpha};
 
 use super::error::ServerError;
-#[cfg(feature = "_tls-any")]
-use super::handler::HandlersPerIdentity;
 use super::handler::ServerInterceptor;
 use super::listener::Listener;
 use super::peer::Clients;
@@ -234,13 +232,14 @@ impl Server {
     }
 
     /// Limits the running handlers of each [identity](Self::max_connections_per_identity), across all its connections, lanes
-    /// and transports. Further calls wait in their order of arrival, until they are cancelled. The minimum is 1.
+    /// and transports. Further calls wait in their order of arrival. The minimum is 1.
     ///
-    /// The limit is an [interceptor](Self::intercept), and runs inside those that were added before. It does not give way to
-    /// nested calls or to other lanes, so leave room for handlers that wait for later calls of the same peer.
+    /// A call waits before it is decoded and [intercepted](Self::intercept). The limit does not give way to nested calls or to
+    /// other lanes, so leave room for handlers that wait for later calls of the same peer.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
-    pub fn max_handlers_per_identity(self, handlers: usize) -> Self {
-        self.intercept(HandlersPerIdentity(IdentityQuota::new(handlers)))
+    pub fn max_handlers_per_identity(mut self, handlers: usize) -> Self {
+        self.router = self.router.limit_handlers(IdentityQuota::new(handlers));
+        self
     }
 
     /// Sets how long shutdown waits for calls in flight before it closes their connections. The default is 10 s.

@@ -21,7 +21,7 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
         service.service.full_name
     )]);
     let name = &names.configuration;
-    let common = common(service, names);
+    let common = common(names);
     let calls = service.methods.iter();
     let calls = calls.filter_map(|code| call(code, names));
     if !service.service.has_quorum_functions() {
@@ -91,13 +91,8 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
 }
 
 /// Emits the functions that all configuration types share.
-fn common(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
+fn common(names: &Names) -> TokenStream {
     let node = &names.node;
-    // A method of that name keeps it, because released code calls it so.
-    let is_taken = |code: &MethodCode<'_>| code.function == "each" && code.method.has_many_nodes();
-    let is_taken = service.methods.iter().any(is_taken);
-    let each = format_ident!("each{}", if is_taken { "_" } else { "" });
-    let each_path = format!("/{}/{each}", service.service.full_name);
     quote! {
         /// Returns a client that uses `options` for every call, in place of the current options.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
@@ -124,20 +119,6 @@ fn common(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = #node> + '_ {
             self.0.nodes().map(#node)
-        }
-
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn #each<T, E, F>(
-            &self,
-            steps: impl FnOnce(#node) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(#each_path);
-            gorums_runtime::calls::EachCall::new(&self.0, &EACH, |node| steps(#node(node)))
         }
     }
 }

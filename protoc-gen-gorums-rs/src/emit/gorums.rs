@@ -41,6 +41,8 @@ pub(super) struct Names {
     pub(super) quorum_spec: Ident,
     pub(super) configuration: Ident,
     pub(super) node: Ident,
+    /// The node type in the steps of `each`.
+    pub(super) handle: Ident,
     /// The trait for mocks.
     pub(super) calls: Ident,
     /// The trait that replicas implement.
@@ -58,6 +60,7 @@ impl Names {
             quorum_spec: format_ident!("{name}QuorumSpec"),
             configuration: format_ident!("{name}Configuration"),
             node: format_ident!("{name}Node"),
+            handle: format_ident!("{name}Handle"),
             calls: format_ident!("{name}Calls"),
             replica: format_ident!("{name}Replica"),
             service: format_ident!("{name}Service"),
@@ -102,6 +105,7 @@ pub(crate) fn module(
         .then(|| quorum_spec::quorum_spec(service, &names));
     let configuration = configuration::configuration(service, &names);
     let node = node::node(service, &names, parameters.has_client());
+    let handle = node::handle(service, &names);
     let calls_trait = parameters
         .calls_trait
         .then(|| calls_trait::calls_trait(service, &names));
@@ -119,6 +123,7 @@ pub(crate) fn module(
             #quorum_spec
             #configuration
             #node
+            #handle
             #calls_trait
             #replica
             #methods

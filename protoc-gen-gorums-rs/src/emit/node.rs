@@ -1,4 +1,4 @@
-//! Emits `{Service}Node`, the client for one node.
+//! Emits `{Service}Node` and `{Service}Handle`, the clients for one node.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
@@ -17,11 +17,13 @@ pub(super) fn node(service: &ServiceCode<'_>, names: &Names, has_client: bool) -
         service.service.full_name
     )]);
     let client = has_client.then(|| client(service));
-    let calls = service
-        .methods
-        .iter()
-        .filter(|code| code.method.shape.is_unary() || code.method.form() == Form::Upload);
-    let calls = calls.map(|code| call(code, names));
+    let calls = service.methods.iter().filter(|code| {
+        matches!(
+            code.method.form(),
+            Form::Node | Form::Upload | Form::Unicast
+        )
+    });
+    let calls = calls.map(|code| call(code, names, &quote!(self.0)));
     quote! {
         #type_doc
         #[derive(Clone, Debug)]
@@ -55,6 +57,68 @@ pub(super) fn node(service: &ServiceCode<'_>, names: &Names, has_client: bool) -
     }
 }
 
+/// Emits the handle type, and the trait implementation that passes it to the steps of `each`.
+///
+/// Neither adds an inherent method to the node or configuration type, where it could clash with one of the user's.
+pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
+    let Names {
+        handle,
+        node,
+        configuration,
+        ..
+    } = names;
+    let type_doc = doc(&[format!(
+        "A [`{node}`] that can also call the methods that are meant for many nodes."
+    )]);
+    let calls = service.methods.iter();
+    let calls = calls.filter(|code| code.method.shape.is_unary() && code.method.has_many_nodes());
+    let calls = calls.map(|code| call(code, names, &quote!(self.0.0)));
+    let path = format!("/{}/each", service.service.full_name);
+    let (generics, spec) = if service.service.has_quorum_functions() {
+        (quote!(<Q>), quote!(Q))
+    } else {
+        (quote!(), quote!(()))
+    };
+    quote! {
+        #type_doc
+        #[derive(Clone, Debug)]
+        pub struct #handle(#node);
+
+        impl #handle {
+            /// Creates a handle for `node`.
+            pub fn new(node: #node) -> Self {
+                Self(node)
+            }
+
+            /// Returns a handle that uses `options` for every call, in place of the current options.
+            pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+                Self(self.0.with_options(options))
+            }
+
+            #(#calls)*
+        }
+
+        impl std::ops::Deref for #handle {
+            type Target = #node;
+
+            fn deref(&self) -> &#node {
+                &self.0
+            }
+        }
+
+        impl #generics gorums_runtime::Each for #configuration #generics {
+            type Handle = #handle;
+            type Spec = #spec;
+            const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(#path);
+            const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> #handle = |node| #handle(#node(node));
+
+            fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<#spec> {
+                &configuration.0
+            }
+        }
+    }
+}
+
 fn client(service: &ServiceCode<'_>) -> TokenStream {
     let module = format_ident!("{}_client", service.service.module_stem());
     let client = format_ident!("{}Client", service.type_name);
@@ -66,7 +130,8 @@ fn client(service: &ServiceCode<'_>) -> TokenStream {
     }
 }
 
-fn call(code: &MethodCode<'_>, names: &Names) -> TokenStream {
+/// Emits a call through `caller`, an expression of the type `NodeCaller`.
+fn call(code: &MethodCode<'_>, names: &Names, caller: &TokenStream) -> TokenStream {
     let MethodCode {
         full_name,
         marker,
@@ -95,7 +160,7 @@ fn call(code: &MethodCode<'_>, names: &Names) -> TokenStream {
         Form::Unicast => quote! {
             #doc
             pub fn #function(&self, request: #request) -> gorums_runtime::Unicast {
-                gorums_runtime::Unicast::start::<methods::#marker>(&self.0, request)
+                gorums_runtime::Unicast::start::<methods::#marker>(&#caller, request)
             }
         },
         Form::Upload => quote! {
@@ -104,13 +169,13 @@ fn call(code: &MethodCode<'_>, names: &Names) -> TokenStream {
                 &self,
                 requests: impl gorums_runtime::codegen::Stream<Item = #request> + Send + 'static,
             ) -> gorums_runtime::NodeCall<methods::#marker> {
-                gorums_runtime::NodeCall::upload(&self.0, requests)
+                gorums_runtime::NodeCall::upload(&#caller, requests)
             }
         },
         _ => quote! {
             #doc
             pub fn #function(&self, request: #request) -> gorums_runtime::NodeCall<methods::#marker> {
-                gorums_runtime::NodeCall::new(&self.0, request)
+                gorums_runtime::NodeCall::new(&#caller, request)
             }
         },
     }

@@ -12,7 +12,7 @@ use gorums_runtime::errors::{NodeError, QuorumCallError};
 use gorums_runtime::tonic::metadata::MetadataMap;
 use gorums_runtime::tonic::{Code, Status};
 use gorums_runtime::{
-    CallOptions, Configuration, Correction, Multicast, NodeId, Replies, Retry, Thrifty,
+    CallOptions, Configuration, Correction, Each, Multicast, NodeId, Replies, Retry, Thrifty,
 };
 use tokio::time::{sleep, timeout};
 

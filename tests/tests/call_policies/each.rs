@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
-use gorums_runtime::Transport;
+use futures::future::try_join_all;
 use gorums_runtime::errors::{NodeError, QuorumCallErrorKind};
 use gorums_runtime::metrics::Metrics;
+use gorums_runtime::{Each, Transport};
 use tests::generated::disk::Job;
-use tests::generated::disk::disk_gorums::DiskNode;
+use tests::generated::disk::disk_gorums::DiskHandle;
 use tests::on_both;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
@@ -18,7 +19,7 @@ use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT};
 use crate::endings::senders;
 
 /// Makes two calls with a pause between them.
-async fn twice(node: DiskNode) -> Result<Job, NodeError> {
+async fn twice(node: DiskHandle) -> Result<Job, NodeError> {
     node.write(EMPTY).await?;
     sleep(node.id().get() * 50 * MS).await;
     node.write(EMPTY).await
@@ -168,6 +169,63 @@ async fn shutdown_waits_for_all_steps_or_reports_them() {
         }
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn retry_loop_ends_with_the_call() {
+    on_both(async |transport| {
+        for is_one_way in [false, true] {
+            let cluster = Cluster::start(transport, [2, 4]);
+            cluster.replica(1).delay = FOREVER;
+            let call = cluster.client().await.each(async move |node| {
+                for _ in 0..1000 {
+                    match node.write(EMPTY).with_timeout(100 * MS).await {
+                        Ok(job) => return Ok::<_, NodeError>(job),
+                        Err(_) if is_one_way => while node.note(EMPTY).await.is_err() {},
+                        Err(_) => {}
+                    }
+                }
+                panic!("the steps have outlived their deadline")
+            });
+            let error = call.with_timeout(450 * MS).all().await.unwrap_err();
+            assert_eq!(
+                error.kind(),
+                QuorumCallErrorKind::DeadlineExceeded,
+                "{error}"
+            );
+            assert_eq!(error.unanswered(), &IDS[1..2]);
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn shutdown_delivers_the_one_way_steps_of_stragglers() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2, 4, 60]);
+        let (manager, disk) = cluster.connect().await;
+        let call = disk.each(async |node| {
+            node.write(EMPTY).await?;
+            node.note(EMPTY).await
+        });
+        call.majority().await.unwrap();
+        manager.shutdown(FOREVER).await.unwrap();
+        assert_eq!(cluster.take_request_counts(), [2, 2, 2]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn full_queue_fails_a_step_instead_of_holding_its_request() {
+    let cluster =
+        Cluster::start(Transport::NodeStream, [2]).configured(|it| it.queue_limit(4, 1 << 20));
+    let (_manager, disk) = cluster.connect().await;
+    let call = disk.each(async |node| {
+        let calls = Vec::from_iter((0..10).map(|_| node.write(EMPTY).send()));
+        try_join_all(calls).await
+    });
+    let error = call.all().await.unwrap_err();
+    assert_eq!(error.errors()[0].code(), Code::ResourceExhausted, "{error}");
 }
 
 #[tokio::test(start_paused = true)]

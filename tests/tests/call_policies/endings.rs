@@ -261,6 +261,15 @@ async fn grace_keeps_the_first_of_two_matching_quorums() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn panic_during_the_grace_period_leaves_out_one_reply() {
+    let cluster = Cluster::start(Transport::NodeStream, [2, 4, 6]);
+    let majority = Quorums::majority(IDS[..3].to_vec());
+    let call = cluster.client().await.write(EMPTY);
+    let call = call.matching(&majority, keys(['a', 'a'])).grace(|_| SECOND);
+    assert_eq!(senders(&call.await.unwrap()), [1, 2]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn grace_after_a_failure_collects_the_errors_that_agree() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [2, 4, 6, 8, 10]);

@@ -11,17 +11,19 @@ use prost::bytes::{Buf, BufMut};
 use prost::encoding::{DecodeContext, WireType, skip_field};
 use tests::golden::size_limits::Blob;
 use tests::golden::size_limits::limited_gorums::{
-    LimitedConfiguration, LimitedNode, LimitedReplica, LimitedReplicaServer,
+    LimitedConfiguration, LimitedHandle, LimitedReplica, LimitedReplicaServer,
 };
 use tests::network::Network;
 use tests::on_both;
+use tonic::codec::CompressionEncoding;
 use tonic::{Code, Status, Streaming};
 
 struct Echo;
 
 /// Returns a request with `data` bytes that asks for a reply with `reply_bytes`.
 fn blob(data: usize, reply_bytes: u32) -> Blob {
-    let data = vec![0; data];
+    // These bytes do not compress, unless they are many.
+    let data = Vec::from_iter((0..data).map(|it| (it * 151) as u8));
     Blob { data, reply_bytes }
 }
 
@@ -76,12 +78,12 @@ impl Serve<Echo> for Unlimited {
 async fn connect(
     transport: Transport,
     router: impl Into<Router>,
-) -> (Network, LimitedConfiguration, LimitedNode) {
+) -> (Network, LimitedConfiguration, LimitedHandle) {
     let network = Network::new(transport);
     network.serve(1, router);
     let manager = network.manager(1).connect().await.unwrap();
     let all = LimitedConfiguration::new(manager.configuration());
-    let one = all.node(Network::id(1)).unwrap();
+    let one = LimitedHandle::new(all.node(Network::id(1)).unwrap());
     (network, all, one)
 }
 
@@ -107,8 +109,9 @@ async fn sender_checks_the_limits_of_its_method() {
         assert_too_large(&error, "client", "max_request_bytes");
         let (_, streamed) = all.download(blob(0, 198)).responses().next().await.unwrap();
         assert_too_large(&streamed.unwrap_err(), "server", "max_reply_bytes");
-        for request in [blob(99, 0), blob(0, 198)] {
-            one.upload(stream::iter([request])).await.unwrap_err();
+        for request in [blob(99, 0), blob(5000, 0), blob(0, 198)] {
+            let error = one.upload(stream::iter([request])).await.unwrap_err();
+            assert_eq!(error.code(), Code::OutOfRange, "{error}");
         }
         one.upload(stream::iter([blob(95, 197)])).await.unwrap();
         all.each(blob(5000, 5000)).all().await.unwrap();
@@ -131,6 +134,41 @@ async fn receiver_checks_the_limits_of_a_peer_that_ignores_them() {
             let call = NodeCall::<Unlimited>::new(&caller, blob(bytes as usize, 0));
             assert_too_large(&call.await.unwrap_err(), "server", "max_request_bytes");
             one.both(blob(0, 0)).await.unwrap();
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn limits_apply_to_the_uncompressed_size() {
+    on_both(async |transport| {
+        let gzip = CompressionEncoding::Gzip;
+        let limited = LimitedReplicaServer::new(Echo)
+            .accept_compressed(gzip)
+            .send_compressed(gzip);
+        let unlimited = ReplicaServer::<Unlimited>::new(Echo)
+            .accept_compressed(gzip)
+            .send_compressed(gzip);
+        let network = Network::new(transport);
+        network.serve(1, limited);
+        network.serve(2, unlimited);
+        let manager = network
+            .manager(2)
+            .accept_compressed(gzip)
+            .send_compressed(gzip);
+        let all = LimitedConfiguration::new(manager.connect().await.unwrap().configuration());
+        let [one, liar] = [1, 2].map(|id| LimitedHandle::new(all.node(Network::id(id)).unwrap()));
+
+        one.both(blob(95, 197)).await.unwrap();
+        one.upload(stream::iter([blob(95, 197)])).await.unwrap();
+        let error = one.upload(stream::iter([blob(99, 0)])).await.unwrap_err();
+        assert_too_large(&error, "server", "max_request_bytes");
+        let caller = NodeCaller::new(one.as_node().clone());
+        for bytes in [198, 100_000] {
+            let error = liar.both(blob(0, bytes)).await.unwrap_err();
+            assert_too_large(&error, "client", "max_reply_bytes");
+            let call = NodeCall::<Unlimited>::new(&caller, blob(bytes as usize, 0));
+            assert_too_large(&call.await.unwrap_err(), "server", "max_request_bytes");
         }
     })
     .await;

@@ -10,16 +10,17 @@ use std::time::Duration;
 use futures::channel::mpsc;
 use futures::future::join_all;
 use gorums_runtime::errors::{CredentialsError, NodeError, TlsError};
+use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
 use gorums_runtime::testing::{self, Link};
 use gorums_runtime::{
-    CallOptions, Context, Credentials, CredentialsBuilder, Manager, ManagerBuilder, NodeId,
+    CallOptions, Context, Credentials, CredentialsBuilder, Each, Manager, ManagerBuilder, NodeId,
     RotatingCredentials, Server, SystemBuilder, Transport,
 };
 use rcgen::{CertificateParams, KeyPair, PKCS_ED25519, PublicKeyData, SanType};
 use tests::authority::Authority;
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::{
-    DiskConfiguration, DiskNode, DiskReplica, DiskReplicaServer,
+    DiskConfiguration, DiskHandle, DiskNode, DiskReplica, DiskReplicaServer,
 };
 use tests::on_both;
 use tokio::time::sleep;
@@ -91,13 +92,13 @@ fn serve(transport: Transport, server: Server) -> ManagerBuilder {
         })
 }
 
-async fn node(builder: ManagerBuilder, id: u32) -> DiskNode {
+async fn node(builder: ManagerBuilder, id: u32) -> DiskHandle {
     let manager = builder
         .node(NodeId::new(id), "host:1")
         .connect_lazy()
         .await
         .unwrap();
-    DiskNode::new(manager.node(NodeId::new(id)).unwrap())
+    DiskHandle::new(DiskNode::new(manager.node(NodeId::new(id)).unwrap()))
 }
 
 /// The keys of the nodes from 1 on.
@@ -119,21 +120,30 @@ impl Keys {
         Credentials::builder().node_keys(ids.into_iter().map(key))
     }
 
-    /// Returns the credentials of node `own`, whose certificate falsely names node 1.
+    /// Returns the credentials of node `own`, with the `listed` keys.
     fn credentials(&self, own: u32, listed: impl IntoIterator<Item = u32>) -> Credentials {
         self.presenting(own, self.listing(listed))
     }
 
     fn presenting(&self, own: u32, builder: CredentialsBuilder) -> Credentials {
+        self.claiming(own, &format!("gorums://node/{own}"), builder)
+            .unwrap()
+    }
+
+    fn claiming(
+        &self,
+        own: u32,
+        uri: &str,
+        builder: CredentialsBuilder,
+    ) -> Result<Credentials, CredentialsError> {
         let mut params = CertificateParams::new(["host".to_owned()]).unwrap();
         params
             .subject_alt_names
-            .push(SanType::URI("gorums://node/1".try_into().unwrap()));
+            .push(SanType::URI(uri.try_into().unwrap()));
         let certificate = params.self_signed(self.key(own)).unwrap();
         builder
             .certificate(certificate.pem(), self.key(own).serialize_pem())
             .build()
-            .unwrap()
     }
 }
 
@@ -152,7 +162,12 @@ async fn copied_address_fails_the_copier_and_not_its_owner() {
             keys.presenting(2, Credentials::builder()),
             keys.listing(1..=2).build().unwrap(),
         ];
-        for [own, trust] in [by_name, by_key] {
+        let copied = [1, 2, 3].map(|id| (NodeId::new(id), keys.key(2).subject_public_key_info()));
+        let by_copied_key = [
+            by_key[0].clone(),
+            Credentials::builder().node_keys(copied).build().unwrap(),
+        ];
+        for [own, trust] in [by_name, by_key, by_copied_key] {
             let builder = serve(transport, server(2).tls(own).unwrap());
             let manager = builder
                 .tls(trust)
@@ -178,9 +193,7 @@ async fn copied_address_fails_the_copier_and_not_its_owner() {
                     .unwrap();
                 assert_eq!(Vec::from_iter(replies.node_ids()), [NodeId::new(2)]);
             }
-            let error = disk
-                .node(NodeId::new(1))
-                .unwrap()
+            let error = DiskHandle::new(disk.node(NodeId::new(1)).unwrap())
                 .write(JOB)
                 .await
                 .unwrap_err();
@@ -210,10 +223,40 @@ async fn without_proof_a_server_counts_once_and_for_the_node_that_verify_accepts
             assert_eq!(decided.unwrap().node_ids, [NodeId::new(2)]);
             let each = disk.each(async |node| node.write(JOB).await).all().await;
             let verified = disk.write(JOB).verify(async |_, _| Ok(())).all().await;
+            let refusing = disk.each(async |node| {
+                node.write(JOB).await?;
+                Err::<(), _>(Status::not_found("missing"))
+            });
+            let error = refusing.first().await.unwrap_err();
+            let missing = error
+                .errors()
+                .iter()
+                .filter(|it| it.code() == Code::NotFound);
+            assert_eq!(missing.count(), 1, "{error}");
             for error in [each.unwrap_err(), verified.unwrap_err()] {
                 assert!(error.to_string().contains("counts once"), "{error}");
             }
         }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn steps_count_for_the_server_that_answered_them() {
+    on_both(async |transport| {
+        let manager = serve(transport, server(2)).connect_lazy().await.unwrap();
+        let nodes = |second| [(NodeId::new(1), "host:1"), (NodeId::new(2), second)];
+        manager.set_untrusted_nodes(nodes("host:1")).unwrap();
+        let call = DiskConfiguration::new(manager.configuration()).each(async |node| {
+            let reply = node.write(JOB).await;
+            sleep(SECOND).await;
+            reply
+        });
+        let call = call.all().start();
+        sleep(SECOND / 2).await;
+        manager.set_untrusted_nodes(nodes("moved")).unwrap();
+        let error = call.await.unwrap_err();
+        assert!(error.to_string().contains("counts once"), "{error}");
     })
     .await;
 }
@@ -240,9 +283,7 @@ async fn bad_untrusted_address_is_one_node_that_is_down() {
             manager.set_untrusted_nodes(nodes).unwrap();
             let disk = DiskConfiguration::new(manager.configuration());
             disk.write(JOB).first().await.unwrap();
-            let error = disk
-                .node(NodeId::new(2))
-                .unwrap()
+            let error = DiskHandle::new(disk.node(NodeId::new(2)).unwrap())
                 .write(JOB)
                 .await
                 .unwrap_err();
@@ -265,7 +306,7 @@ async fn bad_untrusted_address_is_one_node_that_is_down() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn listed_key_proves_its_id_whatever_its_certificate_claims() {
+async fn certificate_proves_only_an_id_for_which_its_key_is_listed() {
     on_both(async |transport| {
         let keys = Keys::new(301);
         let builder = serve(
@@ -293,6 +334,13 @@ async fn listed_key_proves_its_id_whatever_its_certificate_claims() {
             refused.contains("add this process's public key"),
             "{refused}"
         );
+        let impostor = keys.claiming(3, "gorums://node/1", keys.listing(1..=3));
+        assert!(matches!(
+            tls(call(impostor.unwrap()).await),
+            TlsError::ClientCertificateRefused { .. }
+        ));
+        let nameless = keys.claiming(3, "other://name", keys.listing(1..=3));
+        assert!(matches!(nameless, Err(CredentialsError::NoNodeId)));
         let anonymous = keys.listing([2]).build().unwrap();
         assert_eq!(
             tls(call(anonymous).await),
@@ -321,8 +369,11 @@ async fn replacing_the_keys_closes_only_the_connections_of_those_that_left() {
     on_both(async |transport| {
         for is_replaced_at_server in [true, false] {
             let keys = Keys::new(3);
+            // A node that leaves too has copied the keys of those that stay.
+            let copied = [1, 3].map(|id| (NodeId::new(4), keys.key(id).subject_public_key_info()));
+            let listed = keys.listing(1..=3).node_keys(copied);
             let [at_server, leaving, staying] =
-                [1, 2, 3].map(|id| RotatingCredentials::new(keys.credentials(id, 1..=3)));
+                [1, 2, 3].map(|id| RotatingCredentials::new(keys.presenting(id, listed.clone())));
             let builder = serve(transport, server(1).tls(at_server.clone()).unwrap());
             let left = node(builder.clone().tls(leaving.clone()), 1).await;
             let stayed = node(builder.tls(staying.clone()), 1).await;
@@ -408,18 +459,34 @@ async fn one_identity_cannot_take_all_connections() {
     .await;
 }
 
+/// An interceptor that counts the decoded requests.
+#[derive(Clone, Default)]
+struct Decoded(Arc<AtomicUsize>);
+
+impl ServerInterceptor for Decoded {
+    async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
+        self.0
+            .fetch_add(call.request().is_some().into(), Ordering::Relaxed);
+        next.run(call).await
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn handlers_of_one_identity_are_limited_across_its_lanes() {
     on_both(async |transport| {
         let (keys, replica) = (Keys::new(3), Introducing::default());
-        let server =
-            Server::new(DiskReplicaServer::new(replica.clone())).max_handlers_per_identity(8);
+        let server = Server::new(DiskReplicaServer::new(replica.clone()));
+        let decoded = Decoded::default();
+        let server = server
+            .intercept(decoded.clone())
+            .max_handlers_per_identity(8);
         let builder = serve(transport, server.tls(keys.credentials(1, 1..=3)).unwrap());
         let greedy = node(builder.clone().tls(keys.credentials(2, [1])), 1).await;
         let lanes =
             ["a", "b", "c", "d"].map(|it| greedy.with_options(CallOptions::new().with_lane(it)));
         let calls = Vec::from_iter(lanes.iter().cycle().take(64).map(|it| it.poll(JOB).start()));
         sleep(SECOND / 2).await;
+        assert_eq!(decoded.0.load(Ordering::Relaxed), 8);
         let honest = node(builder.tls(keys.credentials(3, [1])), 1).await;
         honest.write(JOB).with_timeout(SECOND / 10).await.unwrap();
         assert!(join_all(calls).await.iter().all(Result::is_ok));

@@ -266,26 +266,6 @@ pub mod log_gorums {
             self.0.nodes().map(LogNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(LogNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/log.Log/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(LogNode(node)),
-            )
-        }
-
         /// Appends an entry on all members. The leader calls it.
         pub fn append(
             &self,
@@ -347,18 +327,56 @@ pub mod log_gorums {
         pub fn read(&self, request: ()) -> gorums_runtime::NodeCall<methods::Read> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
+    }
+
+    /// A [`LogNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct LogHandle(LogNode);
+
+    impl LogHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: LogNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `log.Log/Append` on the node.
         pub fn append(
             &self,
             request: super::Entry,
         ) -> gorums_runtime::NodeCall<methods::Append> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `log.Log/Fetch` on the node.
         pub fn fetch(&self, request: ()) -> gorums_runtime::NodeCall<methods::Fetch> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for LogHandle {
+        type Target = LogNode;
+        fn deref(&self) -> &LogNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for LogConfiguration {
+        type Handle = LogHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/log.Log/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> LogHandle = |node| LogHandle(
+            LogNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 
@@ -632,26 +650,6 @@ pub mod snapshots_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = SnapshotsNode> + '_ {
             self.0.nodes().map(SnapshotsNode)
         }
-
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(SnapshotsNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/log.Snapshots/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(SnapshotsNode(node)),
-            )
-        }
     }
 
     /// A client that calls the `log.Snapshots` service on one node.
@@ -694,6 +692,44 @@ pub mod snapshots_gorums {
             > + Send + 'static,
         ) -> gorums_runtime::NodeCall<methods::Install> {
             gorums_runtime::NodeCall::upload(&self.0, requests)
+        }
+    }
+
+    /// A [`SnapshotsNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct SnapshotsHandle(SnapshotsNode);
+
+    impl SnapshotsHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: SnapshotsNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for SnapshotsHandle {
+        type Target = SnapshotsNode;
+        fn deref(&self) -> &SnapshotsNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for SnapshotsConfiguration {
+        type Handle = SnapshotsHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/log.Snapshots/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> SnapshotsHandle = |
+            node|
+        SnapshotsHandle(SnapshotsNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 
@@ -915,26 +951,6 @@ pub mod follower_gorums {
             self.0.nodes().map(FollowerNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(FollowerNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/log.Follower/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(FollowerNode(node)),
-            )
-        }
-
         /// Calls `log.Follower/Appended` on every node; there are no replies.
         ///
         /// The call starts immediately, without being awaited.
@@ -977,10 +993,48 @@ pub mod follower_gorums {
         ) -> super::follower_client::FollowerClient<gorums_runtime::NodeChannel> {
             super::follower_client::FollowerClient::new(self.0.as_node().channel())
         }
+    }
+
+    /// A [`FollowerNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct FollowerHandle(FollowerNode);
+
+    impl FollowerHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: FollowerNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Sends `log.Follower/Appended` to the node without waiting for a reply.
         pub fn appended(&self, request: super::Entry) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Appended>(&self.0, request)
+            gorums_runtime::Unicast::start::<methods::Appended>(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for FollowerHandle {
+        type Target = FollowerNode;
+        fn deref(&self) -> &FollowerNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for FollowerConfiguration {
+        type Handle = FollowerHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/log.Follower/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> FollowerHandle = |node| FollowerHandle(
+            FollowerNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
         }
     }
 

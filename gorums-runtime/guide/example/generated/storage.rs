@@ -164,26 +164,6 @@ pub mod storage_gorums {
             self.0.nodes().map(StorageNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(StorageNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/storage.Storage/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(StorageNode(node)),
-            )
-        }
-
         /// All nodes, decided by a quorum function.
         pub fn read(
             &self,
@@ -358,13 +338,29 @@ pub mod storage_gorums {
         pub fn hint(&self, request: super::Entry) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Hint>(&self.0, request)
         }
+    }
+
+    /// A [`StorageNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct StorageHandle(StorageNode);
+
+    impl StorageHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: StorageNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `storage.Storage/Read` on the node.
         pub fn read(
             &self,
             request: super::Key,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `storage.Storage/Write` on the node.
@@ -372,7 +368,7 @@ pub mod storage_gorums {
             &self,
             request: super::Entry,
         ) -> gorums_runtime::NodeCall<methods::Write> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `storage.Storage/WriteShards` on the node.
@@ -380,7 +376,7 @@ pub mod storage_gorums {
             &self,
             request: super::Entry,
         ) -> gorums_runtime::NodeCall<methods::WriteShards> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `storage.Storage/ReadAgreed` on the node.
@@ -388,7 +384,7 @@ pub mod storage_gorums {
             &self,
             request: super::Key,
         ) -> gorums_runtime::NodeCall<methods::ReadAgreed> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `storage.Storage/WriteFuture` on the node.
@@ -396,7 +392,7 @@ pub mod storage_gorums {
             &self,
             request: super::Entry,
         ) -> gorums_runtime::NodeCall<methods::WriteFuture> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `storage.Storage/Collect` on the node.
@@ -404,7 +400,7 @@ pub mod storage_gorums {
             &self,
             request: super::Key,
         ) -> gorums_runtime::NodeCall<methods::Collect> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `storage.Storage/CollectAsync` on the node.
@@ -412,7 +408,7 @@ pub mod storage_gorums {
             &self,
             request: super::Key,
         ) -> gorums_runtime::NodeCall<methods::CollectAsync> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `storage.Storage/ReadCorrectable` on the node.
@@ -420,12 +416,34 @@ pub mod storage_gorums {
             &self,
             request: super::Key,
         ) -> gorums_runtime::NodeCall<methods::ReadCorrectable> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Sends `storage.Storage/Spread` to the node without waiting for a reply.
         pub fn spread(&self, request: super::Entry) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Spread>(&self.0, request)
+            gorums_runtime::Unicast::start::<methods::Spread>(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for StorageHandle {
+        type Target = StorageNode;
+        fn deref(&self) -> &StorageNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for StorageConfiguration<Q> {
+        type Handle = StorageHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/storage.Storage/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> StorageHandle = |node| StorageHandle(
+            StorageNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::future::poll_fn;
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
@@ -21,16 +22,63 @@ use super::running::{Plan, RunningCall};
 use super::stub::{Caller, NodeCaller};
 use crate::client::configuration::Configuration;
 use crate::client::fan_out::{CallKind, CallScope, FanOut, Recipients, UserFuture};
+use crate::client::node::{Node, RunningSteps};
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, option_methods};
 use crate::rpc::status::may_be_handled;
 use crate::rpc::{MethodDescriptor, NodeId};
 use crate::util::debug_fields;
 
+/// Calls with several steps for each node. Every generated configuration implements this trait.
+pub trait Each {
+    /// The generated client that the steps use to call their node, such as `RegisterHandle`.
+    type Handle: 'static;
+
+    #[doc(hidden)]
+    type Spec;
+
+    #[doc(hidden)]
+    const EACH: &'static MethodDescriptor;
+
+    #[doc(hidden)]
+    const HANDLE: fn(NodeCaller) -> Self::Handle;
+
+    #[doc(hidden)]
+    fn caller(configuration: &Self) -> &Caller<Self::Spec>;
+
+    /// Runs the async closure `steps` for every node. See [`EachCall`].
+    fn each<T, E, F>(
+        &self,
+        steps: impl FnOnce(Self::Handle) -> F + Clone + Send + 'static,
+    ) -> EachCall<T>
+    where
+        T: Send + Sync + 'static,
+        E: Into<Status> + 'static,
+        F: Future<Output = Result<T, E>> + Send + 'static,
+    {
+        let (caller, handle) = (Self::caller(self), Self::HANDLE);
+        let steps = move |node: NodeCaller| {
+            let (id, steps) = (node.as_node().id(), steps.clone());
+            async move {
+                steps(handle(node))
+                    .await
+                    .map_err(|error| failure(id, error))
+            }
+            .boxed()
+        };
+        EachCall {
+            method: Self::EACH,
+            configuration: caller.configuration(),
+            options: caller.options().clone(),
+            steps: Box::new(steps),
+        }
+    }
+}
+
 /// A call that runs a future of yours for each node, and treats its result as that node's reply. Choose how to
 /// aggregate the results, then await the call.
 ///
-/// Created by the method `each` of a generated configuration. Use it when a node needs several steps, such as a repair
+/// Created by [`Each::each`] on a generated configuration. Use it when a node needs several steps, such as a repair
 /// before a second attempt, or a timeout per attempt:
 ///
 /// ```no_run
@@ -39,6 +87,7 @@ use crate::util::debug_fields;
 /// # async fn example(
 /// #     register: register::register_gorums::RegisterConfiguration,
 /// # ) -> Result<(), gorums_runtime::errors::QuorumCallError> {
+/// use gorums_runtime::Each;
 /// use gorums_runtime::tonic::Code;
 ///
 /// let states = register.each(async |node| match node.read(ReadRequest {}).await {
@@ -58,42 +107,20 @@ use crate::util::debug_fields;
 /// call `package.Service/each`.
 ///
 /// The node's handle has the call's options and deadline, and does not keep the node connected. Interceptors, retries and
-/// admission control apply to the calls on that handle. All nodes are contacted, even if the options are thrifty.
+/// admission control apply to the calls on that handle. As in any call to many nodes, they fail instead of waiting if the
+/// node's send queue is full. All nodes are contacted, even if the options are thrifty.
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct EachCall<T> {
     method: &'static MethodDescriptor,
     configuration: Configuration,
     options: CallOptions,
-    steps: Steps<T>,
+    steps: StepFactory<T>,
 }
 
 /// Factory for a node's steps.
-type Steps<T> = Box<dyn Fn(NodeCaller) -> UserFuture<T> + Send>;
+type StepFactory<T> = Box<dyn Fn(NodeCaller) -> UserFuture<T> + Send>;
 
 impl<T: Send + Sync + 'static> EachCall<T> {
-    /// Creates a call to every node of `caller`. Used by generated code.
-    #[doc(hidden)]
-    pub fn new<Q, F, E>(
-        caller: &Caller<Q>,
-        method: &'static MethodDescriptor,
-        steps: impl FnOnce(NodeCaller) -> F + Clone + Send + 'static,
-    ) -> Self
-    where
-        F: Future<Output = Result<T, E>> + Send + 'static,
-        E: Into<Status> + 'static,
-    {
-        let steps = move |node: NodeCaller| {
-            let (id, steps) = (node.as_node().id(), steps.clone());
-            async move { steps(node).await.map_err(|error| failure(id, error)) }.boxed()
-        };
-        Self {
-            method,
-            configuration: caller.configuration(),
-            options: caller.options().clone(),
-            steps: Box::new(steps),
-        }
-    }
-
     option_methods!(each T, options);
 
     /// Waits for the first successful result.
@@ -239,9 +266,15 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
         scope
             .admit_steps(kind, &options)
             .map_err(|it| QuorumCallError::rejected(method.full_name(), &it, kind))?;
-        let nodes = configuration.nodes().map(|node| node.for_steps());
         let inherited = options.for_steps(scope.deadline);
-        let steps = nodes.map(|node| steps(NodeCaller::new(node).with_options(inherited.clone())));
+        let steps = configuration
+            .nodes()
+            .map(Node::for_steps)
+            .map(|(node, state)| {
+                let running = RunningSteps(Arc::clone(&state));
+                let steps = steps(NodeCaller::new(node).with_options(inherited.clone()));
+                (state, steps.inspect(|_| drop(running)).boxed())
+            });
         let steps = steps.collect();
         RunningCall::start(self.ending, configuration, options, |nodes, options| {
             FanOut::with_steps(method, nodes, options, scope, steps)

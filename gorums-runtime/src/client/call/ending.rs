@@ -6,7 +6,7 @@ use super::decide::Outstanding;
 use super::replies::Replies;
 use crate::client::configuration::Configuration;
 use crate::rpc::NodeId;
-use crate::util::{Mutex, debug_fields};
+use crate::util::{Mutex, catch_panic, debug_fields};
 
 /// A rule that ends a call with replies of type `R`. [`Decide`](super::Decide) describes its items.
 pub(super) trait Ending<R> {
@@ -203,8 +203,12 @@ where
     fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
         let state = &mut *self.state.lock();
         for (node, reply) in replies.iter().skip(state.counted) {
-            if state.groups.add(&node, (state.key)(reply)).is_some() {
-                state.winner = state.winner.or(self.system.universe().position(&node));
+            let mut add = || state.groups.add(&node, (state.key)(reply)).is_some();
+            if state.winner.is_some() {
+                // A panic during the grace period leaves out the reply, and does not undo the decision.
+                let _ = catch_panic(add);
+            } else if add() {
+                state.winner = self.system.universe().position(&node);
             }
         }
         state.counted = replies.len();

@@ -26,7 +26,7 @@ pub use aggregate::{AggregateCall, Aggregated, Aggregation, AsyncCall};
 pub(crate) use correctable::Progress;
 pub use correctable::{Correct, Correctable, CorrectableCall, Correction};
 pub use decide::{Decide, Decided, Outstanding, Tally};
-pub use each::{EachCall, EachQuorumCall};
+pub use each::{Each, EachCall, EachQuorumCall};
 pub use ending::{AllReplies, Decision, FirstReply, MatchingReplies, QuorumOf, Threshold};
 pub use error::{MulticastError, QuorumCallError, QuorumCallErrorKind};
 pub use not_a_future::Started;

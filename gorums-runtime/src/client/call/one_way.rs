@@ -50,6 +50,8 @@ pub struct Multicast {
     failed: Vec<NodeError>,
     /// Set if the per-node function panicked, in which case nothing was sent.
     panicked: Option<Panicked>,
+    /// Set for a step of `each`, which could otherwise retry a call that fails at once without ever yielding.
+    must_yield: bool,
     scope: CallScope,
 }
 
@@ -67,6 +69,7 @@ impl Multicast {
             sending: Vec::new(),
             failed: Vec::new(),
             panicked: None,
+            must_yield: matches!(kind, CallKind::Unicast(node) if node.steps().is_some()),
             scope: CallScope::new(&M::DESCRIPTOR, kind, &options),
         };
         let scope = &mut call.scope;
@@ -231,6 +234,10 @@ impl Future for Unicast {
     type Output = Result<(), NodeError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        if std::mem::take(&mut self.0.must_yield) {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
         let error = ready!(self.0.poll_sent(cx)).pop();
         let outcome = error.as_ref().map_or(CallOutcome::Sent, Into::into);
         self.0.scope.end(outcome);

@@ -15,7 +15,7 @@ use tracing::Instrument;
 
 use crate::client::fan_out::Encoded;
 use crate::client::grpc::EncodedRequest;
-use crate::client::node::Node;
+use crate::client::node::{Node, Steps};
 use crate::client::node_state::NodeError;
 use crate::client::stream::Origin;
 use crate::rpc::{Deadline, DeadlineTimer, Envelope, NodeId, SendNotifier, SendResult};
@@ -53,8 +53,9 @@ impl PendingSend {
         let deadline = envelope.deadline;
         let start = Instant::now();
         let (notifier, sent) = SendNotifier::until(deadline);
+        let is_awaited = node.steps().is_some_and(Steps::delays_shutdown);
         let queued = match request {
-            _ if node.info().is_closed() || node.info().drain.has_begun() => {
+            _ if node.info().is_closed() || !node.info().drain.admits_one_way(is_awaited) => {
                 Err(node.info().ended())
             }
             Encoded::Grpc(request) if !envelope.method.streams_requests() => {
@@ -68,7 +69,11 @@ impl PendingSend {
             Encoded::NodeStream(number, frame) => frame
                 .and_then(|frame| {
                     let sender = Origin::OneWay(number, notifier);
-                    node.stream().send_or_wait(frame, sender)
+                    // Steps may be stragglers, whose caller would feel no backpressure.
+                    match node.steps() {
+                        Some(_) => node.stream().send(&frame, sender).map(|()| true),
+                        None => node.stream().send_or_wait(frame, sender),
+                    }
                 })
                 .map(|had_capacity| (number, None, had_capacity)),
         };

@@ -131,8 +131,16 @@ impl<M: Method> NodeCall<M> {
     }
 
     async fn run(self) -> Outcome<M> {
-        let mut fan_out = self.begin().await?;
-        poll_fn(|cx| poll_outcome(&mut fan_out, cx)).await
+        let is_step = self.node.steps().is_some();
+        let outcome = match self.begin().await {
+            Ok(mut fan_out) => poll_fn(|cx| poll_outcome(&mut fan_out, cx)).await,
+            Err(error) => Err(error),
+        };
+        // A call can fail at once, so a step that retries it would otherwise block its own deadline.
+        if is_step && outcome.is_err() {
+            tokio::task::yield_now().await;
+        }
+        outcome
     }
 
     /// Admits the call and sends its request.
@@ -180,6 +188,9 @@ fn poll_outcome<R: Send + 'static>(
         let status = Status::internal("the node sent no reply");
         Err(fan_out.nodes()[0].info().error(status))
     });
+    if let Some(steps) = fan_out.nodes()[0].steps() {
+        fan_out.servers().for_each(|it| steps.record_answer(it));
+    }
     let end = outcome
         .as_ref()
         .map_or_else(Into::into, |_| CallOutcome::Answered);

@@ -245,7 +245,7 @@ impl InFlight {
                 let waited = self.attempts.as_ref().and_then(|it| it.waited.as_ref());
                 let _order = waited.map(|it| it.hold_order(node)).transpose()?;
                 // A full queue fails one node of many, so that it cannot delay the others.
-                if is_single {
+                if is_single && node.steps().is_none() {
                     stream.send_or_wait(frame.clone(), origin).map(drop)
                 } else {
                     stream.send(frame, origin)
@@ -395,6 +395,11 @@ impl InFlight {
             }
         }
         Ok(())
+    }
+
+    /// Returns the servers that have answered.
+    pub(super) fn servers(&self) -> impl Iterator<Item = ServerId> {
+        self.servers.iter().map(|(server, _)| *server)
     }
 
     /// Like [`count_once`](Self::count_once), for a reply that the user's code has accepted as this node's. An error that the

@@ -14,7 +14,7 @@ use tonic::Status;
 
 use super::in_flight::Arrival;
 use super::target::Target;
-use crate::client::node::Node;
+use crate::client::node::{Node, Steps};
 use crate::client::options::Verifier;
 use crate::rpc::Deadline;
 use crate::util::{Panicked, catch_panic_async};
@@ -26,6 +26,8 @@ pub(crate) type UserFuture<R> = BoxFuture<'static, Result<R, Status>>;
 pub(super) struct LocalFutures<R> {
     verifier: Option<Arc<Verifier<R>>>,
     running: FuturesUnordered<LocalFuture<R>>,
+    /// Indexed like the nodes of the call, or empty if it has no steps.
+    pub(super) steps: Vec<Arc<Steps>>,
     /// Cancelled when the manager closes.
     closed: CancellationToken,
     /// Indexed like the nodes of the call. They keep a shutdown waiting between a node's reply and its next future.
@@ -58,6 +60,7 @@ impl<R: Send + 'static> LocalFutures<R> {
         Box::new(Self {
             verifier,
             running: FuturesUnordered::new(),
+            steps: Vec::new(),
             closed: target.tasks().closed().clone(),
             standby: standby.collect(),
         })

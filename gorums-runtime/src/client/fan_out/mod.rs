@@ -18,6 +18,7 @@ pub(crate) use scope::{CallKind, CallScope, Rejection};
 pub(crate) use state::{INLINE_NODES, NodeState};
 pub(crate) use target::{PerNode, Recipients, Target};
 
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -29,11 +30,11 @@ use tonic::Status;
 use self::in_flight::{Arrival, InFlight, Step};
 use self::local::{LocalFutures, Stage};
 use crate::client::configuration::Configuration;
-use crate::client::node::Node;
+use crate::client::node::{Node, Steps};
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, DEFAULT_REPLY_LIMIT};
 use crate::client::stream::Reply;
-use crate::rpc::{AnyMessage, Envelope, Method, MethodDescriptor, NodeId, decode};
+use crate::rpc::{AnyMessage, Envelope, Method, MethodDescriptor, NodeId, ServerId, decode};
 use crate::util::Tasks;
 use crate::wire::{Capacity, Payload};
 
@@ -109,13 +110,14 @@ impl<R: Send + 'static> FanOut<R> {
         nodes: Configuration,
         options: CallOptions,
         scope: CallScope,
-        steps: Vec<UserFuture<R>>,
+        steps: Vec<(Arc<Steps>, UserFuture<R>)>,
     ) -> Self {
         let target = Target::Configuration(nodes);
         let mut local = LocalFutures::new(options.verifier(), &target);
         let envelope = Envelope::unsent(method, scope.deadline);
         let mut requests = InFlight::new(target, envelope, None, None, None, scope.started_at);
-        for (index, steps) in steps.into_iter().enumerate() {
+        for (index, (state, steps)) in steps.into_iter().enumerate() {
+            local.steps.push(state);
             requests.run_local(index);
             local.start(index, requests.node(index), Stage::Steps, steps);
         }
@@ -171,14 +173,14 @@ impl<R: Send + 'static> FanOut<R> {
                     continue;
                 }
                 (Stage::Steps | Stage::VerifyResult, Ok(result)) => {
-                    let server = self
-                        .requests
-                        .node(index)
-                        .channels()
-                        .servers()
-                        .first()
-                        .copied();
-                    match self.requests.count_verified(index, server) {
+                    let mut servers = local.steps[index].servers();
+                    if servers.is_empty() {
+                        // Uploads and calls through tonic's client do not record their server.
+                        let connected = self.requests.node(index).channels().servers();
+                        servers.extend(connected.first().copied());
+                    }
+                    let count = |server| self.requests.count_verified(index, Some(server));
+                    match servers.into_iter().try_for_each(count) {
                         Ok(()) => {
                             self.requests.accept_result(index);
                             Ok(result)
@@ -192,7 +194,11 @@ impl<R: Send + 'static> FanOut<R> {
                         Err(status) => Err(self.reject(index, status)),
                     }
                 }
-                (Stage::Steps, Err(status)) => Err(self.requests.fail(index, status)),
+                (Stage::Steps, Err(status)) => {
+                    let count = |server| self.requests.count_once(index, Some(server));
+                    let counted = local.steps[index].servers().into_iter().try_for_each(count);
+                    Err(self.requests.fail(index, counted.err().unwrap_or(status)))
+                }
                 (_, Err(status)) => Err(self.reject(index, status)),
             };
             return Poll::Ready((index, response));
@@ -378,6 +384,11 @@ impl<R> FanOut<R> {
     /// Returns the full name of the call's method.
     pub(crate) fn method_name(&self) -> &'static str {
         self.requests.envelope().method.full_name()
+    }
+
+    /// Returns the servers that have answered.
+    pub(crate) fn servers(&self) -> impl Iterator<Item = ServerId> {
+        self.requests.servers()
     }
 
     pub(crate) fn nodes(&self) -> &[Node] {

@@ -17,7 +17,7 @@ use crate::client::node_state::NodeInfo;
 use crate::client::options::MessageOptions;
 use crate::net::channel::Channels;
 use crate::rpc::status::normalise;
-use crate::rpc::{AnyCodec, AnyMessage, Deadline, Envelope, SendNotifier};
+use crate::rpc::{AnyMessage, Deadline, Envelope, SendNotifier};
 use crate::util::Mutex;
 use crate::wire::{CallNumber, Capacity, FAILURES, GrpcFrame, Queue, QueueBody, RpcStatus};
 
@@ -232,7 +232,7 @@ pub(crate) async fn upload(
 ) -> Result<Bytes, Status> {
     let head = RequestHead::new(envelope, Arc::clone(options));
     let (mut client, request, path) = head.open(channel, requests).await?;
-    let reply = client.client_streaming(request, path, AnyCodec).await;
+    let reply = client.client_streaming(request, path, head.codec()).await;
     // tonic at the server reports an oversized request in the same words.
     let kind = match envelope.method.max_reply_bytes() {
         Some(_) => "reply",

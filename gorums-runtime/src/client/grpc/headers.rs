@@ -14,7 +14,7 @@ use tonic::{Request, Status};
 use crate::client::options::{GROUP, MessageOptions};
 use crate::net::channel::{Channels, send};
 use crate::rpc::status::{check_headers, unavailable};
-use crate::rpc::{Deadline, Envelope, MessageSize, MethodDescriptor, ServerId};
+use crate::rpc::{AnyCodec, Deadline, Envelope, MessageSize, MethodDescriptor, ServerId};
 use crate::wire::FAILURES;
 
 pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
@@ -100,6 +100,11 @@ impl RequestHead {
         self.options.max_message_size.for_replies(self.method)
     }
 
+    /// Returns the codec for replies.
+    pub(super) fn codec(&self) -> AnyCodec {
+        AnyCodec::for_replies(self.max_message_size())
+    }
+
     /// Creates a request with `body`. The connection adds the origin.
     pub(super) fn request<B>(&self, body: B) -> http::Request<B> {
         let mut request = http::Request::new(body);
@@ -144,10 +149,10 @@ impl RequestHead {
 
     /// Returns a tonic client for `service`, with the manager's size limit and compression.
     pub(super) fn client<S>(&self, service: S) -> Grpc<S> {
-        let requests = self.options.max_message_size.for_requests(self.method);
+        // tonic resets an upload that exceeds its limit, so the method's limit is left to the server, which names it.
         let mut client = Grpc::new(service)
-            .max_decoding_message_size(self.max_message_size().max_bytes())
-            .max_encoding_message_size(requests.max_bytes());
+            .max_decoding_message_size(self.max_message_size().max_frame_bytes())
+            .max_encoding_message_size(self.options.max_message_size.max_bytes());
         if let Some(encoding) = self.options.send_compressed {
             // This only announces the encoding, because the frame is already compressed.
             client = client.send_compressed(encoding);

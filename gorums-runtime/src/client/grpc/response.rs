@@ -18,7 +18,7 @@ use tonic::{Code, Request, Status, Streaming};
 
 use super::headers::{ENCODING, RequestHead};
 use crate::net::channel::sanitize_response;
-use crate::rpc::{AnyCodec, AnyMessage, MessageSize, status};
+use crate::rpc::{AnyMessage, MessageSize, status};
 use crate::wire::{PREFIX_BYTES, decode_prefix};
 
 /// The gRPC status. It is in the headers only in a trailers-only response.
@@ -139,7 +139,9 @@ async fn read_by_tonic(
     head: &RequestHead,
 ) -> Result<Bytes, Status> {
     let (request, path) = (Request::new(AnyMessage::new(())), head.path().clone());
-    let reply = reader(response, head).unary(request, path, AnyCodec).await;
+    let reply = reader(response, head)
+        .unary(request, path, head.codec())
+        .await;
     reply
         .map(tonic::Response::into_inner)
         .map_err(|status| head.max_message_size().explain(status, "reply"))
@@ -152,7 +154,7 @@ pub(super) async fn replies(
 ) -> Result<Streaming<Bytes>, Status> {
     let (request, path) = (Request::new(AnyMessage::new(())), head.path().clone());
     let mut reader = reader(response, head);
-    let replies = reader.server_streaming(request, path, AnyCodec).await?;
+    let replies = reader.server_streaming(request, path, head.codec()).await?;
     Ok(replies.into_inner())
 }
 

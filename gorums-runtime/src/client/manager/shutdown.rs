@@ -19,8 +19,10 @@ impl Manager {
     ///
     /// It waits until each call with one reply has ended its last attempt, including retries, the replacements of a thrifty
     /// call and calls that wait for admission, and until the nodes have confirmed all one-way messages. It does not wait
-    /// for streamed replies, or for calls that start later. New one-way calls fail. A failed call is not an error here,
-    /// because its caller or [`node_errors`](Self::node_errors) reports it.
+    /// for streamed replies, or for calls that start later. New one-way calls fail, except in the steps of an earlier
+    /// [`each`](crate::Each::each). A call with such steps or with `verify` ends only if it is polled.
+    ///
+    /// A failed call is not an error here, because its caller or [`node_errors`](Self::node_errors) reports it.
     ///
     /// It also announces the exit to nodes that have received one-way messages, so that their handlers are not cancelled. That
     /// can take up to a second if a node is silent.
@@ -80,6 +82,15 @@ fn lost_messages(node: &Node) -> usize {
 
 async fn drain(node: &Node) {
     let drain = &node.info().drain;
+    flush_one_way(node).await;
+    drain.wait_for_calls().await;
+    if drain.has_late_one_way() {
+        flush_one_way(node).await;
+    }
+}
+
+async fn flush_one_way(node: &Node) {
+    let drain = &node.info().drain;
     let flushed = node.lanes().into_iter().map(|lane| async move {
         lane.stream.flush().await;
         lane.message_streams.flush().await;
@@ -87,7 +98,6 @@ async fn drain(node: &Node) {
     join_all(flushed).await;
     drain.detached.wait().await;
     drain.one_way.wait().await;
-    drain.wait_for_calls().await;
 }
 
 struct CloseOnDrop<'a>(&'a Manager);

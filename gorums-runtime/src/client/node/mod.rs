@@ -3,10 +3,12 @@
 mod aliases;
 mod channel;
 mod lanes;
+mod steps;
 
 pub(crate) use aliases::{Aliases, same_server};
 pub use channel::NodeChannel;
 pub(crate) use lanes::Limits;
+pub(crate) use steps::{RunningSteps, Steps};
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -53,6 +55,8 @@ pub struct Node {
     lane: Option<Arc<Lane>>,
     /// `None` in the node's background tasks, which must not keep it alive.
     _guard: Option<TaskGuard>,
+    /// `None` unless the handle was made for the steps of an `each` call.
+    steps: Option<Arc<Steps>>,
 }
 
 struct NodeParts {
@@ -114,6 +118,7 @@ impl Node {
             inner,
             lane: None,
             _guard: Some(TaskGuard::new(tasks, manager)),
+            steps: None,
         }
     }
 
@@ -132,15 +137,25 @@ impl Node {
             inner: Arc::clone(&self.inner),
             lane: self.lane.clone(),
             _guard: None,
+            steps: None,
         }
     }
 
     /// Returns a handle on the default lane for a user's steps, which may continue as a background task.
-    pub(crate) fn for_steps(&self) -> Self {
-        Self {
+    pub(crate) fn for_steps(&self) -> (Self, Arc<Steps>) {
+        let steps = Steps::new(!self.info().drain.has_begun());
+        let node = Self {
             lane: None,
+            steps: Some(Arc::clone(&steps)),
             ..self.without_guard()
-        }
+        };
+        (node, steps)
+    }
+
+    /// Returns the steps that this handle was made for, if any.
+    #[inline]
+    pub(crate) fn steps(&self) -> Option<&Steps> {
+        self.steps.as_deref()
     }
 
     /// Adds the manager's defaults to `options`, and returns the node bound to the call's lane.

@@ -1,6 +1,7 @@
 //! The requests that a graceful shutdown waits for.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
@@ -21,6 +22,8 @@ pub(crate) struct Drain {
     pub(crate) one_way: TaskTracker,
     /// Detached one-way messages whose send has not yet succeeded or been reported as failed.
     pub(crate) detached: TaskTracker,
+    /// Whether a one-way call was admitted after the shutdown began.
+    has_late_one_way: AtomicBool,
 }
 
 /// A token that delays the shutdown. A call shares it with its attempts, and the clones count once.
@@ -65,6 +68,18 @@ impl Drain {
 
     pub(crate) fn has_begun(&self) -> bool {
         self.calls.is_closed()
+    }
+
+    /// Returns whether a one-way call may start. During shutdown, only the steps of an earlier call may send one.
+    pub(crate) fn admits_one_way(&self, is_awaited_step: bool) -> bool {
+        if self.has_begun() && is_awaited_step {
+            self.has_late_one_way.store(true, Ordering::Relaxed);
+        }
+        is_awaited_step || !self.has_begun()
+    }
+
+    pub(crate) fn has_late_one_way(&self) -> bool {
+        self.has_late_one_way.load(Ordering::Relaxed)
     }
 
     /// Returns the token of a new call, or `None` during shutdown: steady traffic must not prolong it.

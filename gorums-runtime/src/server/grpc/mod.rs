@@ -93,10 +93,10 @@ impl PlainHandler {
             call.meter.refuse(&status);
             return ready(status.into_http()).boxed();
         }
-        let mut grpc = Grpc::new(AnyCodec)
+        let mut grpc = Grpc::new(AnyCodec::for_requests(call.request_limit()))
             .apply_compression_config(options.accept_compressed, options.send_compressed)
             // The size of a reply is checked separately, before it is encoded.
-            .apply_max_message_size_config(Some(call.request_limit().max_bytes()), None);
+            .apply_max_message_size_config(Some(call.request_limit().max_frame_bytes()), None);
         match self.clone() {
             Self::Unary(handle) | Self::OneWay(handle) => {
                 let is_one_way = matches!(self, Self::OneWay(_));
@@ -193,8 +193,7 @@ impl PlainCall {
     /// Makes a single `request` wait for memory.
     fn assemble(&self, request: &mut http::Request<Body>) {
         if let Some(memory) = self.memory.clone() {
-            let max_bytes = self.request_limit().max_bytes();
-            let assembler = Assembler::new(memory, request.headers(), max_bytes);
+            let assembler = Assembler::new(memory, request.headers(), self.request_limit());
             *request.body_mut() = assembler.single(mem::take(request.body_mut()));
         }
     }

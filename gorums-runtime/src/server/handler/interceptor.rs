@@ -4,15 +4,18 @@ use std::borrow::Cow;
 use std::future::ready;
 use std::sync::Arc;
 
+use bytes::Buf;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use prost::Message;
+use tokio::sync::Semaphore;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use super::context::Context;
+use super::per_identity::{HandlerQuota, acquire};
 use crate::rpc::{AnyMessage, Method, MethodDescriptor};
-use crate::server::request::panicked_before_handler;
+use crate::server::request::{decode_catching_panic, panicked_before_handler};
 use crate::util::{catch_panic, catch_panic_async, debug_fields};
 
 /// Middleware that wraps each call on a server. It can act before the handler, after it, or instead of it.
@@ -144,15 +147,33 @@ impl Next<'_> {
 
 debug_fields!(Next<'_>, |_| {});
 
-/// A non-empty interceptor chain, outermost first.
-#[derive(Clone)]
-pub(crate) struct Interceptors(Arc<Vec<Arc<dyn DynInterceptor>>>);
+/// A server's interceptor chain, and its limit on the handlers of an identity.
+#[derive(Clone, Default)]
+pub(crate) struct Interceptors(Arc<Chain>);
+
+#[derive(Clone, Default)]
+struct Chain {
+    /// Outermost first.
+    interceptors: Vec<Arc<dyn DynInterceptor>>,
+    quota: Option<HandlerQuota>,
+}
 
 impl Interceptors {
     /// Appends an interceptor, creating the chain if necessary.
     pub(crate) fn push(chain: &mut Option<Self>, interceptor: impl ServerInterceptor) {
-        let Self(interceptors) = chain.get_or_insert_with(|| Self(Arc::default()));
-        Arc::make_mut(interceptors).push(Arc::new(interceptor));
+        let chain = Arc::make_mut(&mut chain.get_or_insert_default().0);
+        chain.interceptors.push(Arc::new(interceptor));
+    }
+
+    /// Sets the limit on handlers, creating the chain if necessary.
+    #[cfg(feature = "_tls-any")]
+    pub(crate) fn set_quota(chain: &mut Option<Self>, quota: HandlerQuota) {
+        Arc::make_mut(&mut chain.get_or_insert_default().0).quota = Some(quota);
+    }
+
+    /// Returns the semaphore that limits the handlers of a call's identity, if there is one.
+    fn semaphore(&self, context: &Context) -> Option<Arc<Semaphore>> {
+        self.0.quota.as_ref()?(context)
     }
 
     /// Asks the chain, if there is one, whether the request of a call may be decoded.
@@ -160,8 +181,13 @@ impl Interceptors {
         let Some(Self(chain)) = chain else {
             return Ok(());
         };
-        catch_panic(|| chain.iter().try_for_each(|it| it.admit(context)))
-            .unwrap_or_else(|it| Err(panicked_before_handler(context.method(), &it)))
+        catch_panic(|| {
+            chain
+                .interceptors
+                .iter()
+                .try_for_each(|it| it.admit(context))
+        })
+        .unwrap_or_else(|it| Err(panicked_before_handler(context.method(), &it)))
     }
 
     /// Runs `call` through the chain and then `handler`.
@@ -207,18 +233,19 @@ impl Interceptors {
 
     async fn run(self, call: ServerCall, handler: Handler) -> Result<AnyMessage, Status> {
         let next = Next {
-            rest: &self.0,
+            rest: &self.0.interceptors,
             handler,
         };
         next.run(call).await
     }
 }
 
-/// Runs `handler` inside the interceptor chain, if there is one. `decode` runs only if the chain admits the call.
+/// Runs `handler` inside the interceptor chain, if there is one. `request` is decoded only once the chain has admitted the
+/// call, and its identity may run another handler.
 pub(crate) fn intercepted<M, R, F>(
     interceptors: Option<&Interceptors>,
     context: Context,
-    decode: impl FnOnce() -> Result<M::Request, Status>,
+    mut request: impl Buf,
     handler: impl FnOnce(Context, M::Request) -> F + Send + 'static,
 ) -> BoxFuture<'static, Result<R, Status>>
 where
@@ -226,8 +253,55 @@ where
     R: Message + 'static,
     F: Future<Output = Result<R, Status>> + Send + 'static,
 {
-    let request = Interceptors::admit(interceptors, &context)
-        .and_then(|()| decode().inspect_err(|status| context.timer().refuse(status)));
+    fn decode<M: Method>(request: impl Buf, context: &Context) -> Result<M::Request, Status> {
+        decode_catching_panic::<M>(request).inspect_err(|status| context.timer().refuse(status))
+    }
+    let admitted = Interceptors::admit(interceptors, &context);
+    let limited = interceptors.and_then(|it| Some((it.semaphore(&context)?, it.clone())));
+    let (Ok(()), Some((semaphore, interceptors))) = (&admitted, limited) else {
+        let request = admitted.and_then(|()| decode::<M>(request, &context));
+        return run_chain::<M, R, F>(interceptors, context, request, handler);
+    };
+    let request = request.copy_to_bytes(request.remaining());
+    Box::pin(async move {
+        let permit = acquire(semaphore, &context).await;
+        let request = permit
+            .as_ref()
+            .map_err(Status::clone)
+            .and_then(|_| decode::<M>(request, &context));
+        run_chain::<M, R, F>(Some(&interceptors), context, request, handler).await
+    })
+}
+
+/// Like [`intercepted`], for one request of a stream that was already admitted or refused.
+pub(crate) async fn intercepted_decoded<M, F>(
+    interceptors: Option<&Interceptors>,
+    context: Context,
+    request: Result<M::Request, Status>,
+    handler: impl FnOnce(Context, M::Request) -> F + Send + 'static,
+) -> Result<(), Status>
+where
+    M: Method,
+    F: Future<Output = Result<(), Status>> + Send + 'static,
+{
+    let _permit = match interceptors.and_then(|it| it.semaphore(&context)) {
+        Some(semaphore) if request.is_ok() => Some(acquire(semaphore, &context).await?),
+        _ => None,
+    };
+    run_chain::<M, (), F>(interceptors, context, request, handler).await
+}
+
+fn run_chain<M, R, F>(
+    interceptors: Option<&Interceptors>,
+    context: Context,
+    request: Result<M::Request, Status>,
+    handler: impl FnOnce(Context, M::Request) -> F + Send + 'static,
+) -> BoxFuture<'static, Result<R, Status>>
+where
+    M: Method,
+    R: Message + 'static,
+    F: Future<Output = Result<R, Status>> + Send + 'static,
+{
     match (interceptors, request) {
         (None, Ok(request)) => handler(context, request).boxed(),
         (None, Err(status)) => ready(Err(status)).boxed(),
@@ -259,9 +333,17 @@ where
         return handler(context).boxed();
     };
     let admitted = Interceptors::admit(Some(&interceptors), &context);
-    let call = ServerCall::new(context, admitted.map(|()| None));
-    let handler = |context, _| handler(context).boxed();
-    interceptors.around(call, Box::new(handler)).boxed()
+    Box::pin(async move {
+        let permit = match (admitted, interceptors.semaphore(&context)) {
+            (Ok(()), Some(semaphore)) => acquire(semaphore, &context).await.map(Some),
+            (admitted, _) => admitted.map(|()| None),
+        };
+        let request = permit.as_ref().map(|_| None).map_err(Status::clone);
+        let handler = |context, _| handler(context).boxed();
+        interceptors
+            .around(ServerCall::new(context, request), Box::new(handler))
+            .await
+    })
 }
 
 fn wrong_type(what: &str, method: &MethodDescriptor) -> Status {
@@ -271,7 +353,7 @@ fn wrong_type(what: &str, method: &MethodDescriptor) -> Status {
     ))
 }
 
-debug_fields!(Interceptors, |it| (it.0.len()));
+debug_fields!(Interceptors, |it| (it.0.interceptors.len()));
 
 /// An incoming call, as passed to a [`ServerInterceptor`].
 pub struct ServerCall {

@@ -2,7 +2,6 @@
 
 mod context;
 mod interceptor;
-#[cfg(feature = "_tls-any")]
 mod per_identity;
 mod reply;
 mod run;
@@ -13,10 +12,10 @@ mod time_limit;
 mod timing;
 
 pub use context::Context;
-pub(crate) use interceptor::{Interceptors, UNKNOWN, intercepted, intercepted_streaming};
+pub(crate) use interceptor::{
+    Interceptors, UNKNOWN, intercepted, intercepted_decoded, intercepted_streaming,
+};
 pub use interceptor::{Next, ServerCall, ServerInterceptor};
-#[cfg(feature = "_tls-any")]
-pub(crate) use per_identity::HandlersPerIdentity;
 pub use reply::ReplySink;
 pub(crate) use reply::{
     ReplyEncoder, ReplyStream, ResponseSink, failure, reply, reply_budget_exceeded,

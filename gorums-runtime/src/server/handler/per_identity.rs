@@ -1,29 +1,26 @@
 //! The limit on the handlers of one proved identity.
 
+use std::sync::Arc;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
-use super::interceptor::{Next, ServerCall, ServerInterceptor};
-use crate::net::tls::IdentityQuota;
-use crate::rpc::AnyMessage;
+use super::context::Context;
 
-/// An interceptor that makes a call wait while its caller has too many running handlers.
-pub(crate) struct HandlersPerIdentity(pub(crate) IdentityQuota);
+/// A function that returns the semaphore of a call's identity, if it has one.
+pub(crate) type HandlerQuota = Arc<dyn Fn(&Context) -> Option<Arc<Semaphore>> + Send + Sync>;
 
-impl ServerInterceptor for HandlersPerIdentity {
-    async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
-        let Some([certificate, ..]) = call.context().peer_certificates() else {
-            return next.run(call).await;
-        };
-        let semaphore = self.0.of(certificate);
-        let _permit = tokio::select! {
-            biased;
-            permit = semaphore.acquire() => permit,
-            () = call.context().cancelled() => {
-                return Err(Status::resource_exhausted(
-                    "the call ended while it waited for the caller's other handlers (max_handlers_per_identity)",
-                ));
-            }
-        };
-        next.run(call).await
+/// Waits until the caller may run another handler, or the call is cancelled.
+pub(super) async fn acquire(
+    semaphore: Arc<Semaphore>,
+    context: &Context,
+) -> Result<OwnedSemaphorePermit, Status> {
+    tokio::select! {
+        biased;
+        Ok(permit) = semaphore.acquire_owned() => Ok(permit),
+        // A one-way message is handled however long it has waited.
+        () = context.cancelled(), if !context.is_one_way() => Err(Status::resource_exhausted(
+            "the call ended while it waited for the caller's other handlers (max_handlers_per_identity)",
+        )),
     }
 }

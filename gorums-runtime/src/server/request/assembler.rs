@@ -16,7 +16,7 @@ use tonic::codec::CompressionEncoding;
 use tonic::{Status, Streaming};
 
 use super::memory::{Admission, CallMemory};
-use crate::rpc::AnyCodec;
+use crate::rpc::{AnyCodec, MessageSize};
 use crate::server::limits::PolledFrame;
 use crate::wire::{PREFIX_BYTES, decode_prefix};
 
@@ -29,7 +29,7 @@ const PROVISIONAL_BYTES: usize = 4 * 1024 * 1024;
 pub(crate) struct Assembler {
     memory: CallMemory,
     encoding: Option<CompressionEncoding>,
-    max_bytes: usize,
+    limit: MessageSize,
     stage: Stage,
     is_first: bool,
     /// The wait that precedes the current stage.
@@ -53,12 +53,12 @@ enum Stage {
 }
 
 impl Assembler {
-    pub(crate) fn new(memory: CallMemory, headers: &HeaderMap, max_bytes: usize) -> Self {
+    pub(crate) fn new(memory: CallMemory, headers: &HeaderMap, limit: MessageSize) -> Self {
         memory.expect(0);
         Self {
             memory,
             encoding: headers.get("grpc-encoding").and_then(encoding_of),
-            max_bytes,
+            limit,
             stage: Stage::Prefix,
             is_first: true,
             admission: None,
@@ -155,7 +155,9 @@ impl Assembler {
         let (flag, len) = decode_prefix(&self.message).unwrap_or_default();
         match self.stage {
             // tonic words the error.
-            Stage::Prefix if len > self.max_bytes => self.stage = Stage::Decompression,
+            Stage::Prefix if len > self.limit.max_frame_bytes() => {
+                self.stage = Stage::Decompression
+            }
             Stage::Prefix => {
                 self.stage = Stage::Payload(PREFIX_BYTES + len);
                 self.memory.charge(self.rest.len());
@@ -165,12 +167,12 @@ impl Assembler {
                     self.admission = self.memory.reserve(len, self.is_first);
                 }
             }
-            _ if flag == 0 => {
+            _ if flag == 0 && len <= self.limit.max_bytes() => {
                 return Some(Bytes::from(std::mem::take(&mut self.message)).slice(PREFIX_BYTES..));
             }
             _ => {
                 self.stage = Stage::Decompression;
-                let bytes = len.max(PROVISIONAL_BYTES).min(self.max_bytes);
+                let bytes = len.max(PROVISIONAL_BYTES).min(self.limit.max_frame_bytes());
                 self.admission = self.memory.reserve(bytes, self.is_first);
             }
         }
@@ -180,8 +182,11 @@ impl Assembler {
     /// Decodes the message with a tonic decoder of its own, so that no buffer outlives it.
     fn decompress(&mut self) -> Result<Bytes, Status> {
         let body = Once(Some(std::mem::take(&mut self.message).into()));
-        let mut decoder =
-            Streaming::new_request(AnyCodec, body, self.encoding, Some(self.max_bytes));
+        let (codec, max_bytes) = (
+            AnyCodec::for_requests(self.limit),
+            self.limit.max_frame_bytes(),
+        );
+        let mut decoder = Streaming::new_request(codec, body, self.encoding, Some(max_bytes));
         let message = decoder.message().now_or_never().transpose()?;
         message.flatten().ok_or_else(truncated)
     }

@@ -8,12 +8,13 @@ use tonic::Status;
 use tonic::codec::{DecodeBuf, Decoder};
 
 use super::memory::CallMemory;
-use crate::rpc::{Method, MethodDescriptor};
+use crate::rpc::{MessageSize, Method, MethodDescriptor};
 use crate::util::{Panicked, catch_panic, decode_error};
 
 /// A tonic decoder for the requests of `M`. They come from the call's memory if it has an [`Assembler`](super::Assembler).
 pub(super) struct RequestDecoder<M>(
     pub(super) Option<CallMemory>,
+    pub(super) MessageSize,
     pub(super) PhantomData<fn() -> M>,
 );
 
@@ -28,7 +29,10 @@ impl<M: Method> Decoder for RequestDecoder<M> {
             Some(None) => Err(Status::invalid_argument(
                 "an earlier request did not decode",
             )),
-            None => decode_catching_panic::<M>(buffer).map(Some),
+            None => {
+                self.1.check("request", buffer.remaining())?;
+                decode_catching_panic::<M>(buffer).map(Some)
+            }
         }
     }
 }

@@ -67,8 +67,7 @@ impl RequestStream {
         let timeout = request.headers().get(GRPC_TIMEOUT);
         let timeout = timeout.and_then(|timeout| timeout.to_str().ok());
         let deadline = Deadline::received(Instant::now(), timeout);
-        let max_bytes = max_message_size.max_bytes();
-        let assembler = memory.map(|it| Assembler::new(it, request.headers(), max_bytes));
+        let assembler = memory.map(|it| Assembler::new(it, request.headers(), max_message_size));
         Self {
             encoding: encoding.and_then(encoding_of),
             max_message_size,
@@ -91,11 +90,11 @@ impl RequestStream {
         };
         // Decoded as a response, because tonic 0.14 swallows `Cancelled` errors in request streams.
         Streaming::new_response(
-            RequestDecoder::<M>(memory, PhantomData),
+            RequestDecoder::<M>(memory, self.max_message_size, PhantomData),
             self.clone(),
             StatusCode::OK,
             self.encoding,
-            Some(self.max_message_size.max_bytes()),
+            Some(self.max_message_size.max_frame_bytes()),
         )
     }
 

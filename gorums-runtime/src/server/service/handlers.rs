@@ -13,9 +13,9 @@ use crate::observe::telemetry::handler_failed;
 use crate::rpc::{AnyMessage, Method, MethodDescriptor};
 use crate::server::grpc::{PlainHandler, WithReply};
 use crate::server::handler::{
-    Context, Interceptors, ReplySink, guarded, intercepted, intercepted_streaming,
+    Context, Interceptors, ReplySink, guarded, intercepted, intercepted_decoded,
+    intercepted_streaming,
 };
-use crate::server::request::decode_catching_panic;
 use crate::server::stream::{MakeHandler, one_way_factory, streaming_factory, two_way_factory};
 use crate::util::debug_fields;
 use crate::wire::RpcStatus;
@@ -100,17 +100,17 @@ impl<T: Send + Sync + 'static> Handlers<T> {
                 async move {
                     if let Err(refusal) = Interceptors::admit(interceptors.as_ref(), &context) {
                         // The interceptors see the refusal as one call.
-                        let (chain, request) = (interceptors.as_ref(), || Err(refusal.clone()));
-                        let refused = intercepted::<M, (), _>(chain, context, request, handler);
+                        let (chain, request) = (interceptors.as_ref(), Err(refusal.clone()));
+                        let refused = intercepted_decoded::<M, _>(chain, context, request, handler);
                         return Err(refused.await.err().unwrap_or(refusal));
                     }
                     let mut requests = input.decode::<M>();
                     while let Some(request) = requests.message().await? {
                         let (interceptors, context) = (interceptors.as_ref(), context.clone());
-                        let future = intercepted::<M, (), _>(
+                        let future = intercepted_decoded::<M, _>(
                             interceptors,
                             context,
-                            || Ok(request),
+                            Ok(request),
                             handler.clone(),
                         );
                         // A panic or rejection must not lose the following requests.
@@ -149,12 +149,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
             PlainHandler::ServerStreaming(Arc::new(move |context, input, interceptors, sink| {
                 let handler = handler.clone();
                 let handler = move |context, request| handler(context, request, sink.into());
-                intercepted::<M, (), _>(
-                    interceptors,
-                    context,
-                    || decode_catching_panic::<M>(input),
-                    handler,
-                )
+                intercepted::<M, (), _>(interceptors, context, input, handler)
             }));
         self.streamed::<M>(make_handler).plain::<M>(plain)
     }
@@ -227,8 +222,7 @@ where
     Fut: Future<Output = Result<R, Status>> + Send + 'static,
 {
     Arc::new(move |context, input, interceptors| {
-        let request = || decode_catching_panic::<M>(input);
-        let future = intercepted::<M, R, _>(interceptors, context, request, handler.clone());
+        let future = intercepted::<M, R, _>(interceptors, context, input, handler.clone());
         future.map_ok(move |it| AnyMessage::new(reply(it))).boxed()
     })
 }

@@ -146,6 +146,17 @@ impl Router {
         self
     }
 
+    /// Limits the running handlers of each identity to `quota`.
+    #[cfg(feature = "_tls-any")]
+    pub(crate) fn limit_handlers(mut self, quota: crate::net::tls::IdentityQuota) -> Self {
+        let of = move |call: &crate::Context| Some(quota.of(call.peer_certificates()?.first()?));
+        Interceptors::set_quota(
+            &mut self.streams.shared.interceptors,
+            std::sync::Arc::new(of),
+        );
+        self
+    }
+
     /// Records [`metrics`](crate::metrics) for the calls of all replicas. Requires the `metrics` feature.
     #[cfg(feature = "metrics")]
     pub fn metrics(mut self, metrics: &crate::observe::metrics::Metrics) -> Self {

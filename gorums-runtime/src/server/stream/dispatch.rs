@@ -293,16 +293,17 @@ where
         let start = move |call: Call<'_>| {
             prepare(&call);
             let (interceptors, context) = (call.interceptors, call.context);
-            Running::Right(match interceptors {
-                None => match decode::<M>(call.request) {
-                    Ok(request) => return Running::Left(handler(context, request)),
-                    invalid => intercepted::<M, R, _>(None, context, || invalid, handler.clone()),
-                },
-                Some(_) => {
-                    let request = || decode::<M>(call.request);
-                    intercepted::<M, R, _>(interceptors, context, request, handler.clone())
-                }
-            })
+            if interceptors.is_none()
+                && let Ok(request) = decode::<M>(call.request)
+            {
+                return Running::Left(handler(context, request));
+            }
+            Running::Right(intercepted::<M, R, _>(
+                interceptors,
+                context,
+                call.request,
+                handler.clone(),
+            ))
         };
         Box::pin(MethodSlot::new(start, finish))
     })
@@ -326,7 +327,7 @@ where
         let start = move |call: Call<'_>| {
             let (context, queue) = (call.context.clone(), Arc::clone(call.queue));
             let (sink, sink_finished) = ReplySink::on_stream(context, call.encoder, queue);
-            let (handler, request) = (handler.clone(), || decode::<M>(call.request));
+            let (handler, request) = (handler.clone(), call.request);
             let handler = move |context, request| handler(context, request, sink);
             let future = intercepted::<M, (), _>(call.interceptors, call.context, request, handler);
             Running::Left(async move {

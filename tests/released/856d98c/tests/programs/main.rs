@@ -1,5 +1,6 @@
 //! Programs that use the features added since ab29a1e.
 
+mod extensions;
 mod ledger;
 mod names;
 mod public_items;

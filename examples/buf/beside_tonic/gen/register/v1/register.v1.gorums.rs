@@ -90,26 +90,6 @@ pub mod register_service_gorums {
             self.0.nodes().map(RegisterServiceNode)
         }
 
-        /// Runs the async closure `steps` for every node; the caller chooses how to aggregate the results.
-        pub fn each<T, E, F>(
-            &self,
-            steps: impl FnOnce(RegisterServiceNode) -> F + Clone + Send + 'static,
-        ) -> gorums_runtime::calls::EachCall<T>
-        where
-            T: Send + Sync + 'static,
-            E: Into<gorums_runtime::tonic::Status> + 'static,
-            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
-        {
-            const EACH: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                "/register.v1.RegisterService/each",
-            );
-            gorums_runtime::calls::EachCall::new(
-                &self.0,
-                &EACH,
-                |node| steps(RegisterServiceNode(node)),
-            )
-        }
-
         /// Reads the newest value of a majority.
         pub fn read(
             &self,
@@ -168,13 +148,29 @@ pub mod register_service_gorums {
                 self.0.as_node().channel(),
             )
         }
+    }
+
+    /// A [`RegisterServiceNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct RegisterServiceHandle(RegisterServiceNode);
+
+    impl RegisterServiceHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: RegisterServiceNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
 
         /// Calls `register.v1.RegisterService/Read` on the node.
         pub fn read(
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
         }
 
         /// Calls `register.v1.RegisterService/Write` on the node.
@@ -182,7 +178,29 @@ pub mod register_service_gorums {
             &self,
             request: super::WriteRequest,
         ) -> gorums_runtime::NodeCall<methods::Write> {
-            gorums_runtime::NodeCall::new(&self.0, request)
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for RegisterServiceHandle {
+        type Target = RegisterServiceNode;
+        fn deref(&self) -> &RegisterServiceNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for RegisterServiceConfiguration<Q> {
+        type Handle = RegisterServiceHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/register.v1.RegisterService/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> RegisterServiceHandle = |
+            node|
+        RegisterServiceHandle(RegisterServiceNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
         }
     }
 
