@@ -16,12 +16,22 @@ const MAX_KIND_WORDS: usize = 12;
 const MAX_DEBUG_PIECES: usize = 8192;
 /// The length of that output without its strings.
 const MAX_DEBUG_BYTES: usize = 64 * 1024;
+/// A longer token is data, such as base64.
+const MAX_TOKEN_CHARS: usize = 64;
 
 /// Derives an operation's kind from the names of the types and variants in its `Debug` output.
 pub(crate) fn kind_of(operation: &impl Debug) -> String {
     let mut prefix = Prefix::default();
+    let mut has_returned = false;
     // The words before the cut still name the kind, even if `Debug` unwraps the error.
-    panics::ignore(|| _ = write!(prefix, "{operation:?}"));
+    panics::ignore(|| {
+        let _ = write!(prefix, "{operation:?}");
+        has_returned = true;
+    });
+    if !has_returned && !prefix.is_full() {
+        // The cut did not cause this panic, so repeat it for the report.
+        let _ = write!(Prefix::default(), "{operation:?}");
+    }
     let words = prefix
         .text
         .split(|c: char| !c.is_alphanumeric() && c != '\'');
@@ -38,19 +48,40 @@ pub(crate) fn kind_of(operation: &impl Debug) -> String {
     kind.join(" ")
 }
 
-/// The start of a text that may be long, without its quoted strings.
+/// The start of a text that may be long, without its quoted strings and long tokens.
 #[derive(Default)]
 struct Prefix {
     text: String,
     pieces: usize,
     is_quoted: bool,
     is_escaped: bool,
+    /// The offset of the current token in `text`.
+    token_start: usize,
+    token_chars: usize,
+}
+
+impl Prefix {
+    fn is_full(&self) -> bool {
+        self.pieces > MAX_DEBUG_PIECES || self.text.len() > MAX_DEBUG_BYTES
+    }
+
+    fn push(&mut self, c: char) {
+        if c.is_whitespace() || "()[]{}<>,:;".contains(c) {
+            self.text.push(c);
+            (self.token_start, self.token_chars) = (self.text.len(), 0);
+        } else if self.token_chars < MAX_TOKEN_CHARS {
+            self.text.push(c);
+            self.token_chars += 1;
+        } else {
+            self.text.truncate(self.token_start);
+        }
+    }
 }
 
 impl Write for Prefix {
     fn write_str(&mut self, piece: &str) -> fmt::Result {
         self.pieces += 1;
-        if self.pieces > MAX_DEBUG_PIECES {
+        if self.is_full() {
             return Err(fmt::Error);
         }
         if self.is_quoted && !self.is_escaped && !piece.contains('"') && !piece.contains('\\') {
@@ -62,12 +93,12 @@ impl Write for Prefix {
                 '\\' => self.is_escaped = true,
                 '"' => {
                     self.is_quoted = !self.is_quoted;
-                    self.text.push(' ');
+                    self.push(' ');
                 }
                 _ if self.is_quoted => {}
-                _ => self.text.push(c),
+                _ => self.push(c),
             }
-            if self.text.len() > MAX_DEBUG_BYTES {
+            if self.is_full() {
                 return Err(fmt::Error);
             }
         }
@@ -226,8 +257,10 @@ mod tests {
             (0..10 * MAX_DEBUG_PIECES).for_each(|_| f.write_str("Put ").unwrap());
             Ok(())
         });
+        let base64 = Custom(|f| write!(f, "{{ blob: {}, op: Put }}", "QUJD+Rg/".repeat(10_000)));
         panics::ensure_hook();
-        for operation in [prebuilt, unwrapping] {
+        panics::capture("", || kind_of(&Custom(|_| panic!("broken")))).unwrap_err();
+        for operation in [prebuilt, unwrapping, base64] {
             assert_eq!(panics::capture("", || kind_of(&operation)).unwrap(), "Put");
         }
     }
