@@ -36,6 +36,8 @@ struct Account {
     balance: u64,
     /// The order with that number for which the validator has voted.
     locked: Option<Order>,
+    /// The amount of the latest payment.
+    paid: Option<u64>,
 }
 
 impl Default for Account {
@@ -44,6 +46,7 @@ impl Default for Account {
             sequence: 0,
             balance: INITIAL_BALANCE,
             locked: None,
+            paid: None,
         }
     }
 }
@@ -86,6 +89,10 @@ impl ValidatorReplica for Validator {
         if order.sequence > account.sequence {
             return Err(Status::failed_precondition("the validator is behind"));
         }
+        // Anyone who has seen an order can certify it, and its owner still needs the certificate.
+        if account.sequence - order.sequence == 1 && account.paid == Some(order.amount) {
+            return Ok(Vote::new(&self.key, epoch, &order, account.balance));
+        }
         if order.sequence < account.sequence
             || account.locked.as_ref().is_some_and(|it| *it != order)
         {
@@ -111,6 +118,7 @@ impl ValidatorReplica for Validator {
                 sequence: order.sequence + 1,
                 balance: certificate.balance,
                 locked: None,
+                paid: Some(order.amount),
             };
         }
         Ok(())

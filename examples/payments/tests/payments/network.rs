@@ -192,6 +192,18 @@ async fn equivocating_validator_cannot_certify_a_second_order() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
+async fn order_that_another_has_certified_is_not_refused() -> Result {
+    let network = Network::start(4, &[])?;
+    let (mut relay, _manager, _) = network.wallet().await?;
+    let (mut owner, _manager, _) = network.wallet().await?;
+    relay.pay(5).await?;
+    sleep(SLOW).await;
+    assert_eq!(owner.pay(5).await?.balance, INITIAL_BALANCE - 5);
+    assert_eq!(owner.pay(1).await?.balance, INITIAL_BALANCE - 6);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn lagging_validator_is_brought_up_to_date() -> Result {
     let network = Network::start(4, &[])?;
     let (mut wallet, _manager, _) = network.wallet().await?;
