@@ -137,6 +137,49 @@ async fn thrifty_call_replaces_a_node_whose_reply_is_rejected() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn demoted_node_recovers_although_its_probes_are_never_verified() {
+    let cluster = Cluster::start(Transport::NodeStream, [6, 4, 4]);
+    let disk = cluster.client().await;
+    let thrifty = Thrifty::in_order(&disk.configuration().majority(), IDS);
+    cluster.replica(0).failures = vec![Code::Unavailable];
+    for _ in 0..300 {
+        cluster.take_request_counts();
+        let call = disk
+            .read(EMPTY)
+            .with_thrifty(&thrifty)
+            .verify(async |_, _| {
+                sleep(5 * MS).await;
+                Ok(())
+            });
+        call.majority().grace(|_| 50 * MS).await.unwrap();
+        sleep(200 * MS).await;
+    }
+    assert_eq!(cluster.take_request_counts(), [1, 1, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn grace_after_a_failure_waits_for_the_replacements_of_a_thrifty_call() {
+    let cluster = Cluster::start(Transport::NodeStream, [2; 5]);
+    let disk = cluster.client().await;
+    let majority = disk.configuration().majority();
+    for index in 0..5 {
+        cluster.replica(index).failures = vec![if index == 0 {
+            Code::Aborted
+        } else {
+            Code::NotFound
+        }];
+    }
+    let call = disk
+        .read(EMPTY)
+        .with_thrifty(&Thrifty::in_order(&majority, ids::<5>()));
+    let error = call.majority().grace(|_| 100 * MS).await.unwrap_err();
+    assert_eq!(
+        error.agreed_cause(&majority, NodeError::code),
+        Some(Code::NotFound)
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn shutdown_waits_for_a_check_and_closing_ends_it() {
     on_both(async |transport| {
         for (delay, is_decided) in [(100 * MS, true), (FOREVER, false)] {

@@ -103,7 +103,11 @@ impl<P: Plan> RunningCall<P> {
             closing,
             cancel_rest,
         };
-        if !is_thrifty && let Err(cause) = call.contact(Recipients::All) {
+        if !is_thrifty
+            && let Err(cause) = call
+                .contact(Recipients::All)
+                .and_then(|()| call.check_reachable())
+        {
             call.fan_out.scope.end(cause.kind.into());
             let error = QuorumCallError::new(call.fan_out.method_name(), cause, 0, Vec::new());
             return Err(error.with_contacted(call.fan_out.contacted()));
@@ -115,13 +119,13 @@ impl<P: Plan> RunningCall<P> {
     ///
     /// # Errors
     ///
-    /// Fails if the per-node function panics, or if the call cannot be decided any more.
+    /// Fails if the per-node function panics.
     #[inline]
     fn contact(&mut self, nodes: Recipients<'_>) -> Result<(), Undecided> {
         let skipped = catch_panic(|| self.plan.contact(&mut self.fan_out, nodes))?;
         self.replies.skip(skipped.len());
         self.lost.extend(skipped);
-        self.check_reachable()
+        Ok(())
     }
 
     /// Returns an error if the remaining nodes cannot decide the call.
@@ -181,7 +185,10 @@ impl<P: Plan> RunningCall<P> {
                     self.process(node, response, &mut budget)
                 }
                 Poll::Ready(Progress::Contact(nodes)) => {
-                    self.contact(Recipients::At(&nodes)).err().map(Err)
+                    match self.contact(Recipients::At(&nodes)) {
+                        Ok(()) => self.fail_if_unreachable(),
+                        Err(cause) => Some(Err(cause)),
+                    }
                 }
                 Poll::Ready(Progress::Done) => Some(Err(self.undecided().into())),
                 Poll::Pending => break false,

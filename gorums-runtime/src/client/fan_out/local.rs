@@ -118,10 +118,16 @@ impl<R: Send + 'static> LocalFutures<R> {
         self.standby[index] = None;
     }
 
-    /// Cancels the futures of the nodes that have ended.
-    pub(super) fn cancel_ended(&mut self, has_ended: impl Fn(usize) -> bool) {
+    /// Cancels the futures of the nodes that have ended, and passes each one's index and stage to `cancelled`.
+    pub(super) fn cancel_ended(
+        &mut self,
+        has_ended: impl Fn(usize) -> bool,
+        cancelled: impl Fn(usize, Stage),
+    ) {
         for local in self.running.iter_mut().filter(|it| has_ended(it.index)) {
-            local.future = None;
+            if local.future.take().is_some() {
+                cancelled(local.index, local.stage);
+            }
         }
         for index in (0..self.standby.len()).filter(|index| has_ended(*index)) {
             self.release(index);

@@ -302,7 +302,14 @@ impl<R: Send + 'static> FanOut<R> {
 
     fn cancel_ended_futures(&mut self) {
         if let Some(local) = &mut self.local {
-            local.cancel_ended(|index| !self.requests.state().nodes()[index].is_pending());
+            let (requests, states) = (&self.requests, self.requests.state().nodes());
+            // A probed node would otherwise stay demoted, although it has replied.
+            let record_probe = |index: usize, stage| {
+                if let (NodeState::Detached, Stage::VerifyReply(it)) = (states[index], stage) {
+                    requests.record_unchecked(index, it.latency);
+                }
+            };
+            local.cancel_ended(|index| !states[index].is_pending(), record_probe);
         }
     }
 
