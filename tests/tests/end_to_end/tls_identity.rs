@@ -459,6 +459,26 @@ async fn one_identity_cannot_take_all_connections() {
     .await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn copiers_of_an_address_do_not_use_up_the_connections_of_a_client() {
+    on_both(async |transport| {
+        let keys = Keys::new(21);
+        let server = server(20).max_connections_per_identity(2);
+        let builder = serve(transport, server.tls(keys.credentials(20, 1..=21)).unwrap());
+        let manager = builder
+            .tls(keys.credentials(21, 1..=21))
+            .connect_lazy()
+            .await
+            .unwrap();
+        manager
+            .set_untrusted_nodes((1..=20).map(|id| (NodeId::new(id), "host:1")))
+            .unwrap();
+        let disk = DiskConfiguration::new(manager.configuration());
+        assert_eq!(disk.write(JOB).first().await.unwrap().disk_ms, 20);
+    })
+    .await;
+}
+
 /// An interceptor that counts the decoded requests.
 #[derive(Clone, Default)]
 struct Decoded(Arc<AtomicUsize>);

@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 
 use http::Extensions;
+use tokio::io::AsyncBufRead;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -29,6 +30,7 @@ pub(crate) struct ServerTlsIo<C, T> {
     peer: TlsPeer<T>,
     on_failure: OnFailure,
     credentials: RotatingCredentials,
+    /// `None` once the connection is counted.
     quota: Option<Arc<IdentityQuota>>,
     /// Counts the connection against its client's quota.
     permit: Option<OwnedSemaphorePermit>,
@@ -130,17 +132,40 @@ where
             }
         }
         self.keyed.as_ref().map_or(Ok(()), |it| it.check(cx))?;
+        if self.quota.is_some() {
+            ready!(self.poll_admitted(cx))?;
+        }
         Poll::Ready(match &mut self.state {
             State::Open(stream) => Ok(Pin::new(stream)),
             State::Handshaking(..) | State::Failed => Err(io::ErrorKind::NotConnected.into()),
         })
     }
 
+    /// Counts the connection against its client's quota once the client has sent data.
+    ///
+    /// The handshake is not enough, because a faulty node can lead an honest client here by publishing this server's address.
+    /// That client sends nothing, since it finds the wrong id.
+    fn poll_admitted(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let State::Open(stream) = &mut self.state else {
+            return Poll::Ready(Ok(()));
+        };
+        let has_data = !ready!(Pin::new(stream).poll_fill_buf(cx))?.is_empty();
+        let (quota, handshake) = (self.quota.take(), self.peer.0.handshake.get());
+        let own = handshake.and_then(|it| it.certificates.0.first());
+        if let Some((quota, own)) = quota.zip(own).filter(|_| has_data) {
+            let permit = admit(&quota, own).inspect_err(|error| {
+                self.state = State::Failed;
+                (self.on_failure)(&diagnostics::server_error(error), self.address());
+            });
+            self.permit = Some(permit?);
+        }
+        Poll::Ready(Ok(()))
+    }
+
     fn open(&mut self, stream: TlsStream<C>, credentials: &Credentials) -> io::Result<()> {
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let chain = credentials.peer_certificates(chain)?;
         if let Some(own) = chain.first() {
-            self.permit = self.quota.as_ref().map(|it| admit(it, own)).transpose()?;
             self.keyed = self.credentials.watch(credentials, own);
         }
         let handshake = Handshake {

@@ -1,6 +1,8 @@
 //! The limit on the handlers of one proved identity.
 
+use std::future::pending;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
@@ -15,12 +17,22 @@ pub(super) async fn acquire(
     semaphore: Arc<Semaphore>,
     context: &Context,
 ) -> Result<OwnedSemaphorePermit, Status> {
+    // Waiting calls hold any free permits, so this does not overtake them.
+    if let Ok(permit) = Arc::clone(&semaphore).try_acquire_owned() {
+        return Ok(permit);
+    }
+    let cancelled = async {
+        context.cancelled().await;
+        // A one-way message is handled even after its timeout.
+        if context.is_one_way() && context.remaining() == Some(Duration::ZERO) {
+            pending().await
+        }
+    };
     tokio::select! {
         biased;
-        Ok(permit) = semaphore.acquire_owned() => Ok(permit),
-        // A one-way message is handled however long it has waited.
-        () = context.cancelled(), if !context.is_one_way() => Err(Status::resource_exhausted(
+        () = cancelled => Err(Status::resource_exhausted(
             "the call ended while it waited for the caller's other handlers (max_handlers_per_identity)",
         )),
+        Ok(permit) = semaphore.acquire_owned() => Ok(permit),
     }
 }

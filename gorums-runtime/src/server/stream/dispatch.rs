@@ -293,17 +293,18 @@ where
         let start = move |call: Call<'_>| {
             prepare(&call);
             let (interceptors, context) = (call.interceptors, call.context);
-            if interceptors.is_none()
-                && let Ok(request) = decode::<M>(call.request)
-            {
-                return Running::Left(handler(context, request));
-            }
-            Running::Right(intercepted::<M, R, _>(
-                interceptors,
-                context,
-                call.request,
-                handler.clone(),
-            ))
+            Running::Right(match interceptors {
+                None => match decode::<M>(call.request) {
+                    Ok(request) => return Running::Left(handler(context, request)),
+                    Err(status) => {
+                        context.timer().refuse(&status);
+                        Box::pin(std::future::ready(Err(status)))
+                    }
+                },
+                Some(_) => {
+                    intercepted::<M, R, _>(interceptors, context, call.request, handler.clone())
+                }
+            })
         };
         Box::pin(MethodSlot::new(start, finish))
     })
