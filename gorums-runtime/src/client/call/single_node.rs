@@ -96,7 +96,7 @@ impl<M: Method> NodeCall<M> {
     /// ```
     pub fn start(self) -> NodeCallHandle<M> {
         let node = self.node.clone();
-        let task = CallTask::start(self.run().boxed(), node.tasks().runtime());
+        let task = CallTask::start(self.into_boxed(), node.tasks().runtime());
         NodeCallHandle { node, task }
     }
 
@@ -130,14 +130,32 @@ impl<M: Method> NodeCall<M> {
         }
     }
 
+    #[inline]
+    fn into_boxed(self) -> BoxFuture<'static, Outcome<M>> {
+        match self.node.steps() {
+            None => self.run().boxed(),
+            Some(_) => self.run_step().boxed(),
+        }
+    }
+
     async fn run(self) -> Outcome<M> {
-        let is_step = self.node.steps().is_some();
-        let outcome = match self.begin().await {
-            Ok(mut fan_out) => poll_fn(|cx| poll_outcome(&mut fan_out, cx)).await,
-            Err(error) => Err(error),
+        let mut fan_out = self.begin().await?;
+        poll_fn(|cx| poll_outcome(&mut fan_out, cx)).await
+    }
+
+    /// Runs the call as a step of `each`.
+    async fn run_step(self) -> Outcome<M> {
+        let outcome = async {
+            let mut fan_out = self.begin().await?;
+            let outcome = poll_fn(|cx| poll_outcome(&mut fan_out, cx)).await;
+            if let Some(steps) = fan_out.nodes()[0].steps() {
+                fan_out.servers().for_each(|it| steps.record_answer(it));
+            }
+            outcome
         };
+        let outcome = outcome.await;
         // A call can fail at once, so a step that retries it would otherwise block its own deadline.
-        if is_step && outcome.is_err() {
+        if outcome.is_err() {
             tokio::task::yield_now().await;
         }
         outcome
@@ -188,9 +206,6 @@ fn poll_outcome<R: Send + 'static>(
         let status = Status::internal("the node sent no reply");
         Err(fan_out.nodes()[0].info().error(status))
     });
-    if let Some(steps) = fan_out.nodes()[0].steps() {
-        fan_out.servers().for_each(|it| steps.record_answer(it));
-    }
     let end = outcome
         .as_ref()
         .map_or_else(Into::into, |_| CallOutcome::Answered);
@@ -203,7 +218,7 @@ impl<M: Method> IntoFuture for NodeCall<M> {
     type IntoFuture = NodeCallFuture<M>;
 
     fn into_future(self) -> Self::IntoFuture {
-        NodeCallFuture(Either::Left(self.run().boxed()))
+        NodeCallFuture(Either::Left(self.into_boxed()))
     }
 }
 
