@@ -180,6 +180,17 @@ async fn grace_after_a_failure_waits_for_the_replacements_of_a_thrifty_call() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn thrifty_call_that_can_never_succeed_has_no_grace_period() {
+    let cluster = Cluster::start(Transport::NodeStream, [2, 4, 6]);
+    let disk = cluster.client().await;
+    let thrifty = Thrifty::in_order(&disk.configuration().majority(), IDS);
+    let call = disk.read(EMPTY).with_thrifty(&thrifty).threshold(4);
+    call.grace(|_| SECOND).await.unwrap_err();
+    sleep(SECOND).await;
+    assert_eq!(cluster.take_request_counts(), [0, 0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn shutdown_waits_for_a_check_and_closing_ends_it() {
     on_both(async |transport| {
         for (delay, is_decided) in [(100 * MS, true), (FOREVER, false)] {

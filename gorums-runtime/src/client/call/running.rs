@@ -185,7 +185,11 @@ impl<P: Plan> RunningCall<P> {
                     self.process(node, response, &mut budget)
                 }
                 Poll::Ready(Progress::Contact(nodes)) => {
+                    // A call that can never succeed has no grace period.
+                    let is_first =
+                        self.fan_out.count(NodeState::NotContacted) == self.fan_out.nodes().len();
                     match self.contact(Recipients::At(&nodes)) {
+                        Ok(()) if is_first => self.check_reachable().err().map(Err),
                         Ok(()) => self.fail_if_unreachable(),
                         Err(cause) => Some(Err(cause)),
                     }
