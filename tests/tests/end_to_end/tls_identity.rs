@@ -479,6 +479,35 @@ async fn copiers_of_an_address_do_not_use_up_the_connections_of_a_client() {
     .await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn waiting_one_way_message_outlasts_its_timeout_but_not_its_key() {
+    for is_revoked in [false, true] {
+        let (keys, decoded) = (Keys::new(2), Decoded::default());
+        let credentials = RotatingCredentials::new(keys.credentials(1, 1..=2));
+        let server = server(1)
+            .intercept(decoded.clone())
+            .max_handlers_per_identity(1);
+        let builder = serve(
+            Transport::NodeStream,
+            server.tls(credentials.clone()).unwrap(),
+        );
+        let node = node(builder.tls(keys.credentials(2, [1])), 1).await;
+        let _busy = node.poll(JOB).with_lane("other").start();
+        sleep(SECOND / 10).await;
+        let brief = node.with_options(CallOptions::new().with_timeout(SECOND / 10));
+        brief.note(JOB).await.unwrap();
+        sleep(SECOND / 2).await;
+        if is_revoked {
+            credentials.replace(keys.credentials(1, [1])).unwrap();
+        }
+        sleep(SECOND).await;
+        assert_eq!(
+            decoded.0.load(Ordering::Relaxed),
+            if is_revoked { 1 } else { 2 }
+        );
+    }
+}
+
 /// An interceptor that counts the decoded requests.
 #[derive(Clone, Default)]
 struct Decoded(Arc<AtomicUsize>);

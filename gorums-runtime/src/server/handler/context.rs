@@ -486,6 +486,11 @@ impl Context {
         self.state.abandoned.is_set()
     }
 
+    /// Waits until the call [is abandoned](Self::is_abandoned).
+    pub(super) async fn abandoned(&self) {
+        self.state.abandoned.wait().await;
+    }
+
     /// Returns the memory that the call's own metadata uses on a node stream.
     #[inline]
     pub(crate) fn metadata_bytes(&self) -> usize {

@@ -1,8 +1,6 @@
 //! The limit on the handlers of one proved identity.
 
-use std::future::pending;
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
@@ -22,10 +20,11 @@ pub(super) async fn acquire(
         return Ok(permit);
     }
     let cancelled = async {
-        context.cancelled().await;
         // A one-way message is handled even after its timeout.
-        if context.is_one_way() && context.remaining() == Some(Duration::ZERO) {
-            pending().await
+        if context.is_one_way() {
+            context.abandoned().await;
+        } else {
+            context.cancelled().await;
         }
     };
     tokio::select! {
