@@ -14,7 +14,7 @@ pub(crate) const MIN_LOSSES: usize = 10;
 
 const MAX_KIND_WORDS: usize = 12;
 const MAX_DEBUG_PIECES: usize = 8192;
-/// The length of that output without its strings.
+/// The max length of the `Debug` output that is kept, without its strings.
 const MAX_DEBUG_BYTES: usize = 64 * 1024;
 /// A longer token is data, such as base64.
 const MAX_TOKEN_CHARS: usize = 64;

@@ -176,7 +176,7 @@ async fn limits_apply_to_the_uncompressed_size() {
 
 static DECODED_FIELDS: AtomicUsize = AtomicUsize::new(0);
 
-/// A message that counts the fields that it decodes, and the service with one method that takes it.
+/// A request type that counts its decoded fields. It is also the marker type of its method and service.
 #[derive(Default)]
 struct Counted;
 

@@ -44,7 +44,8 @@ macro_rules! option_methods {
         ///
         /// A rejected reply is not retried. It appears among the call's errors and the manager's
         /// [`node_errors`](crate::Manager::node_errors), and a thrifty call replaces and demotes its node. Interceptors see
-        /// the outcome of the check, except on [`each`](crate::Each::each), where they see only the steps. Several checks run in the order in which they were added.
+        /// the outcome of the check, except on [`each`](crate::Each::each), where they see only the steps.
+        /// Several checks run in the order in which they were added.
         ///
         /// This method does not compile if the nodes stream their replies. The [guide](crate::guide::certificates) has an
         /// example.

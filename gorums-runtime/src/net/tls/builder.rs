@@ -92,8 +92,8 @@ impl CredentialsBuilder {
     /// [`Context::peer`](crate::Context::peer).
     ///
     /// A key is a SubjectPublicKeyInfo in DER or PEM, or the 32 bytes of an Ed25519 key. An id may have several keys. The list
-    /// may come from a committee with faulty members, so no key is an error. A node that lists a malformed key, or that of
-    /// another node, is merely down.
+    /// may come from a committee with faulty members, so a bad key does not fail the build. A node with a malformed key, or
+    /// that of another node, is merely down.
     ///
     /// [Replacing](crate::RotatingCredentials::replace) the credentials closes the connections of the keys that have left.
     pub fn node_keys<K: AsRef<[u8]>>(
