@@ -86,6 +86,12 @@ pub(crate) enum Error {
         system: &'static str,
         call: &'static str,
     },
+    /// The credentials cannot be created or read.
+    #[error("{0}")]
+    Tls(String),
+    /// The system has no client for TLS.
+    #[error("{0} is not measured over TLS; omit --tls, or use --system streams or grpc")]
+    NoTls(&'static str),
     /// No call succeeded.
     #[error("no call over {system} succeeded: {error}")]
     NoCall { system: &'static str, error: String },

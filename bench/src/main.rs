@@ -20,6 +20,7 @@ mod stats;
 mod systems;
 mod tcp;
 mod thrifty;
+mod tls;
 mod usage;
 
 use std::process::ExitCode;

@@ -43,6 +43,8 @@ fn setup(args: &args::Metrics, metrics: bool) -> Setup {
         warmup: args.warmup,
         threads: args.threads,
         metrics,
+        timeout: args::TIMEOUT_MS,
+        tls: None,
     }
 }
 

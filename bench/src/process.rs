@@ -79,6 +79,10 @@ fn add_setup(arguments: &mut Vec<String>, setup: &Setup) {
     add(arguments, "--duration", setup.duration);
     add(arguments, "--warmup", setup.warmup);
     add(arguments, "--threads", setup.threads);
+    add(arguments, "--timeout", setup.timeout);
+    if let Some(path) = &setup.tls {
+        add(arguments, "--tls", path.display());
+    }
     if setup.metrics {
         arguments.push("--metrics".to_string());
     }
@@ -114,6 +118,8 @@ mod tests {
             warmup: 12,
             threads: 0,
             metrics: true,
+            timeout: 13,
+            tls: Some("a.pem".into()),
         }
     }
 

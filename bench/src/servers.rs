@@ -18,7 +18,7 @@ use crate::proto::bench_gorums::{BenchReplica, BenchReplicaServer};
 use crate::proto::plain_server::{Plain, PlainServer};
 use crate::storage::storage_gorums::{StorageReplica, StorageReplicaServer};
 use crate::storage::{ReadRequest, ReadResponse, WriteRequest, WriteResponse};
-use crate::{metrics, tcp, usage};
+use crate::{metrics, tcp, tls, usage};
 
 /// The maximum number of concurrent handlers per client.
 const MAX_HANDLERS: usize = 100_000;
@@ -148,7 +148,11 @@ async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Resul
     } else {
         router
     };
-    let server = GrpcServer::new(router)
+    let mut server = GrpcServer::new(router);
+    if let Some(path) = &args.tls {
+        server = server.tls(tls::load(path)?)?;
+    }
+    let server = server
         .configure(|server| match args.delay {
             0 => server,
             _ => server.initial_connection_window_size(SLOW_SERVER_WINDOW),
@@ -199,7 +203,7 @@ impl Servers {
             servers.pids.clear();
             let delays: Vec<_> = (1..=n).map(delay).collect();
             for alike in delays.chunk_by(|a, b| setup.one_process && a == b) {
-                let started = servers.start_process(alike[0], alike.len(), setup.metrics);
+                let started = servers.start_process(alike[0], alike.len(), setup);
                 started.map_err(Error::Process)?;
             }
         }
@@ -216,12 +220,18 @@ impl Servers {
         }
     }
 
-    fn start_process(&mut self, delay: u64, replicas: usize, metrics: bool) -> io::Result<()> {
+    fn start_process(&mut self, delay: u64, replicas: usize, setup: &Setup) -> io::Result<()> {
         let mut process = Command::new(std::env::current_exe()?)
             .arg("server")
             .args(["--delay", &delay.to_string()])
             .args(["--replicas", &replicas.to_string()])
-            .args(metrics.then_some("--metrics"))
+            .args(setup.metrics.then_some("--metrics"))
+            .args(
+                setup
+                    .tls
+                    .iter()
+                    .flat_map(|path| ["--tls".as_ref(), path.as_os_str()]),
+            )
             .stdout(Stdio::piped())
             .spawn()?;
         let stdout = process.stdout.take();

@@ -148,15 +148,20 @@ fn a_comparison_is_shown_and_written() {
         String::from_utf8_lossy(&output.stderr),
     );
     assert!(output.status.success(), "{progress}");
+    let option_rows = if cfg!(feature = "metrics") { 5 } else { 3 };
+    let all = 35 + option_rows;
     assert!(
-        progress.starts_with("35 measurements, about 0:"),
+        progress.starts_with(&format!("{all} measurements, about 0:")),
         "{progress}"
     );
-    assert!(progress.contains("\n35/35 "), "{progress}");
+    assert!(progress.contains(&format!("\n{all}/{all} ")), "{progress}");
     for line in [
         "n = 3, q = 2, 16 B, 1 call in flight",
         "node streams / bare",
         "node streams / tonic by hand",
+        "timeout 30000 ms",
+        "without a timeout",
+        "with mutual TLS",
         "one replica of 3 slow by 10 ms",
         "10000 calls in flight to 3",
         "node streams: p50 / tonic by hand, n=3, 16 B, c=1",
@@ -166,6 +171,10 @@ fn a_comparison_is_shown_and_written() {
     let json = std::fs::read_to_string(json).expect("it is written");
     let json: Value = serde_json::from_str(&json).expect("it is JSON");
     assert_eq!(json["cells"].as_array().map(Vec::len), Some(2));
+    assert_eq!(
+        json["options"][0]["rows"].as_array().map(Vec::len),
+        Some(option_rows)
+    );
     assert_eq!(json["slow"].as_array().map(Vec::len), Some(2));
     assert_eq!(json["waiting"].as_array().map(Vec::len), Some(5));
     assert!(!json["targets"].as_array().expect("targets").is_empty());
@@ -189,6 +198,48 @@ fn comparison_skips_systems_that_remote_servers_lack() {
     assert!(table.contains("node streams / tonic by hand"), "{table}");
     assert!(table.contains("raw TCP is left out: "), "{table}");
     assert!(table.contains("--tcp-remotes"), "{table}");
+}
+
+#[test]
+fn timeout_applies_to_every_system_that_has_one() {
+    for system in ["streams", "grpc", "tonic"] {
+        let memory = [
+            "memory",
+            "--calls",
+            "10",
+            "--timeout",
+            "1",
+            "--system",
+            system,
+        ];
+        let error = fail(&memory);
+        assert!(error.contains("10 of 10 calls"), "{system}: {error}");
+    }
+}
+
+#[test]
+fn tls_is_used_by_the_client_and_its_servers() {
+    let issued =
+        rcgen::generate_simple_self_signed(["127.0.0.1".to_string()]).expect("a certificate");
+    let file = tempfile::NamedTempFile::new().expect("there is room");
+    std::fs::write(
+        &file,
+        issued.cert.pem() + &issued.signing_key.serialize_pem(),
+    )
+    .expect("it is written");
+    let path = file.path().display().to_string();
+    for system in ["streams", "grpc"] {
+        assert_eq!(run(&["--tls", &path, "--system", system])["errors"], 0);
+    }
+    let plaintext = Server::start();
+    let error = fail(&["run", "--tls", &path, "-n", "1", "--remotes", &plaintext.1]);
+    assert!(error.contains("TLS"), "{error}");
+    let error = fail(&["run", "--tls", &path, "--system", "tonic"]);
+    assert!(
+        error.contains("tonic by hand is not measured over TLS"),
+        "{error}"
+    );
+    assert!(fail(&["run", "--tls", "/no/such/file"]).contains("cannot use /no/such/file"));
 }
 
 #[test]

@@ -60,6 +60,8 @@ impl Links {
 pub(crate) enum Scenario {
     /// Throughput on a fast link with a long round trip
     Bandwidth,
+    /// The same, with different numbers of callers that start together
+    Callers,
     /// Latency of small calls during bulk transfers
     Mixed,
     /// Outage when a quorum suddenly needs a lagging replica

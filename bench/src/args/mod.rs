@@ -3,6 +3,7 @@
 pub(crate) mod links;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
 use harness::peer::Peer;
@@ -343,7 +344,14 @@ pub(crate) struct Server {
     /// Record metrics for all calls; requires --features metrics
     #[arg(long)]
     pub(crate) metrics: bool,
+
+    /// Require mutual TLS, with the self-signed certificate and key in this PEM file
+    #[arg(long, value_name = "FILE")]
+    pub(crate) tls: Option<PathBuf>,
 }
+
+/// The default timeout of a call. It is long, so that no call fails in a measurement.
+pub(crate) const TIMEOUT_MS: u64 = 30_000;
 
 /// Arguments shared by `run`, `memory` and `compare`.
 #[derive(Clone, Debug, PartialEq, Eq, ClapArgs)]
@@ -379,6 +387,20 @@ pub(crate) struct Setup {
     /// Record metrics in the client and in spawned servers; requires --features metrics
     #[arg(long)]
     pub(crate) metrics: bool,
+
+    /// Timeout of each call, in milliseconds; 0 sets none. Bare streams and raw TCP have no timeouts
+    #[arg(long, value_name = "MS", default_value_t = TIMEOUT_MS)]
+    pub(crate) timeout: u64,
+
+    /// Use mutual TLS, with the self-signed certificate and key in this PEM file; only for gorums-rs, and not for `compare`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) tls: Option<PathBuf>,
+}
+
+impl Setup {
+    pub(crate) fn timeout(&self) -> Option<Duration> {
+        (self.timeout > 0).then(|| Duration::from_millis(self.timeout))
+    }
 }
 
 /// Arguments of `run`.
@@ -493,7 +515,7 @@ pub(crate) struct Compare {
     #[arg(long)]
     pub(crate) no_open_loop: bool,
 
-    /// Skip the slow-replica and memory measurements
+    /// Skip the measurements of options, of a slow replica and of memory
     #[arg(long)]
     pub(crate) no_extras: bool,
 

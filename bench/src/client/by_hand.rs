@@ -1,9 +1,11 @@
 //! A hand-written quorum call, as an experienced user of tonic would write it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use tonic::Request;
 use tonic::transport::Channel;
 
 use super::channel::channel;
@@ -18,10 +20,15 @@ use crate::servers::Servers;
 pub(crate) struct ByHand {
     clients: Arc<[PlainClient<Channel>]>,
     quorum: usize,
+    timeout: Option<Duration>,
 }
 
 impl ByHand {
-    pub(crate) async fn connect(servers: &Servers, quorum: usize) -> Result<Self, Error> {
+    pub(crate) async fn connect(
+        servers: &Servers,
+        quorum: usize,
+        timeout: Option<Duration>,
+    ) -> Result<Self, Error> {
         let mut clients = Vec::new();
         for address in &servers.grpc {
             let client = PlainClient::new(channel(address).await?);
@@ -30,6 +37,7 @@ impl ByHand {
         Ok(Self {
             clients: clients.into(),
             quorum,
+            timeout,
         })
     }
 
@@ -39,8 +47,12 @@ impl ByHand {
         payload: &Payload,
     ) -> impl Future<Output = Result<(), String>> + Send + use<> {
         let calls = self.clients.iter().map(|client| {
-            let (mut client, payload) = (client.clone(), payload.clone());
-            async move { client.echo(payload).await }
+            let (mut client, mut request) = (client.clone(), Request::new(payload.clone()));
+            if let Some(timeout) = self.timeout {
+                // tonic enforces it at both ends.
+                request.set_timeout(timeout);
+            }
+            async move { client.echo(request).await }
         });
         let mut calls: FuturesUnordered<_> = calls.collect();
         let quorum = self.quorum;

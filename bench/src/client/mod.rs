@@ -6,7 +6,7 @@ mod channel;
 mod load;
 mod ours;
 
-use crate::args::{Call, System};
+use crate::args::{Call, Setup, System};
 use crate::error::Error;
 use crate::servers::Servers;
 use crate::tcp::TcpClient;
@@ -31,14 +31,17 @@ impl Client {
         system: System,
         servers: &Servers,
         quorum: usize,
-        metrics: bool,
+        setup: &Setup,
     ) -> Result<Self, Error> {
         match system {
             System::Streams | System::Grpc => {
-                let ours = Ours::connect(system, servers, quorum, metrics).await?;
+                let ours = Ours::connect(system, servers, quorum, setup).await?;
                 Ok(Self::Ours(Box::new(ours)))
             }
-            System::Tonic => ByHand::connect(servers, quorum).await.map(Self::ByHand),
+            _ if setup.tls.is_some() => Err(Error::NoTls(system.name())),
+            System::Tonic => ByHand::connect(servers, quorum, setup.timeout())
+                .await
+                .map(Self::ByHand),
             System::Bare => Bare::connect(servers, quorum).await.map(Self::Bare),
             System::Tcp if servers.tcp.len() < servers.grpc.len() => Err(Error::NoTcp),
             System::Tcp => {

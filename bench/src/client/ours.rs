@@ -7,14 +7,14 @@ use futures::{FutureExt, TryFutureExt};
 use gorums_runtime::{Correction, Manager, Replies, Transport};
 
 use super::load::{Load, text};
-use crate::args::{Call, System};
+use crate::args::{Call, Setup, System};
 use crate::error::Error;
-use crate::metrics;
 use crate::proto::Payload;
 use crate::proto::bench_gorums::{BenchConfiguration, BenchNode, BenchQuorumSpec};
 use crate::servers::Servers;
 use crate::storage::storage_gorums::{StorageConfiguration, StorageQuorumSpec};
 use crate::storage::{ReadRequest, ReadResponse, WriteRequest, WriteResponse};
+use crate::{metrics, tls};
 
 /// A quorum spec that waits for a fixed number of replies.
 #[derive(Debug)]
@@ -84,21 +84,25 @@ impl Ours {
         system: System,
         servers: &Servers,
         quorum: usize,
-        metrics: bool,
+        setup: &Setup,
     ) -> Result<Self, Error> {
         let transport = match system {
             System::Grpc => Transport::Grpc,
             _ => Transport::NodeStream,
         };
-        let manager = Manager::builder()
+        let mut manager = Manager::builder()
             .addresses(servers.grpc.clone())
             .transport(transport)
             .max_message_size(usize::MAX);
-        let manager = if metrics {
-            metrics::client(manager)?
-        } else {
-            manager
-        };
+        if let Some(timeout) = setup.timeout() {
+            manager = manager.default_timeout(timeout);
+        }
+        if let Some(path) = &setup.tls {
+            manager = manager.tls(tls::load(path)?);
+        }
+        if setup.metrics {
+            manager = metrics::client(manager)?;
+        }
         let manager = manager.connect().await?;
         let bench = BenchConfiguration::new(manager.configuration()).with_spec(Count(quorum));
         let first = bench.nodes().next();

@@ -8,7 +8,6 @@ use crate::args::{Call, Compare, Memory, Run, Setup, System, majority};
 use crate::error::Error;
 use crate::process::{self, Job};
 use crate::progress::Progress;
-use crate::servers::Servers;
 use crate::stats::{Measured, Summary, Waiting};
 
 /// The estimated time for a process to start, connect and exit.
@@ -56,33 +55,34 @@ impl<'a> Measurer<'a> {
         }
     }
 
-    /// Measures the quorum calls of every system on each named set of servers, interleaving them in each round. Returns
-    /// one summary per system and variant.
-    pub(super) fn interleaved<const N: usize>(
+    /// Measures the quorum calls of `systems` in each named setup, interleaving them in each round. Returns one summary per
+    /// system and setup.
+    pub(super) fn interleaved(
         &mut self,
-        variants: [(&str, &Servers); N],
+        systems: &[System],
+        variants: &[(&str, Setup)],
         payload: usize,
         load: Load,
-        duration: u64,
-    ) -> Result<Vec<(System, [Summary; N])>, Error> {
-        let mut rounds = System::ALL.map(|system| (system, [const { Vec::new() }; N]));
+    ) -> Result<Vec<(System, Vec<Summary>)>, Error> {
+        let empty = |system: &System| (*system, vec![Vec::new(); variants.len()]);
+        let mut rounds: Vec<_> = systems.iter().map(empty).collect();
         for _ in 0..self.args.rounds {
             for (system, rounds) in &mut rounds {
-                for ((name, servers), rounds) in variants.iter().zip(rounds) {
-                    let n = servers.grpc.len();
-                    let what = format!("n={n}{name}, {payload} B, {load}, {}", system.name());
-                    let setup = Setup {
-                        duration,
-                        ..servers.setup(&self.args.setup)
-                    };
-                    let run = quorum_calls(setup, *system, n, payload, load);
-                    rounds.extend(self.run::<Measured>(*system, what, &run)?);
+                for ((name, setup), rounds) in variants.iter().zip(rounds) {
+                    let n = setup.remotes.len();
+                    let what = format!("n={n}, {payload} B, {load}, {} {name}", system.name());
+                    let run = quorum_calls(setup.clone(), *system, n, payload, load);
+                    rounds.extend(self.run::<Measured>(
+                        *system,
+                        what.trim_end().to_string(),
+                        &run,
+                    )?);
                 }
             }
         }
         let summaries = rounds.into_iter().filter_map(|(system, rounds)| {
-            let summaries: Option<Vec<_>> = rounds.into_iter().map(Summary::of).collect();
-            Some((system, summaries?.try_into().ok()?))
+            let summaries: Option<_> = rounds.into_iter().map(Summary::of).collect();
+            Some((system, summaries?))
         });
         Ok(summaries.collect())
     }

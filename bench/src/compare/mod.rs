@@ -1,12 +1,13 @@
 //! Compares all systems.
 
 mod measurer;
+mod options;
 mod results;
 mod svg;
 mod table;
 mod targets;
 
-use crate::args::{Compare, Memory, System, majority};
+use crate::args::{Compare, Memory, Setup, System, majority};
 use crate::error::Error;
 use crate::servers::Servers;
 use crate::stats::{Figure, Measured, Spread, Waiting};
@@ -20,6 +21,11 @@ const PAYLOAD: usize = 16;
 
 /// Measures all systems, and prints the results.
 pub(crate) fn run(args: &Compare) -> Result<(), Error> {
+    if args.setup.tls.is_some() {
+        return Err(Error::Tls(
+            "compare has its own rows for TLS; omit --tls".to_string(),
+        ));
+    }
     let remote = !args.setup.remotes.is_empty();
     let extras = !args.no_extras && !remote;
     let loads = args.concurrency.len() + usize::from(!args.no_open_loop);
@@ -27,7 +33,7 @@ pub(crate) fn run(args: &Compare) -> Result<(), Error> {
     let rounds = usize::from(args.rounds);
     let per_cell = System::ALL.len() * rounds;
     let planned = Planned {
-        calls: cells * per_cell,
+        calls: cells * per_cell + if extras { options::planned(args) } else { 0 },
         // Two loads, with a slow server and without.
         long_calls: if extras { 4 * per_cell } else { 0 },
         memory: if extras { System::ALL.len() } else { 0 },
@@ -38,20 +44,27 @@ pub(crate) fn run(args: &Compare) -> Result<(), Error> {
         client_threads: args.setup.threads,
         rounds: args.rounds,
         duration: args.setup.duration,
+        timeout: args.setup.timeout,
         own_cpu: own_cpu(args)?,
         cells: matrix(&mut measurer)?,
+        options: Vec::new(),
         slow: Vec::new(),
         waiting: Vec::new(),
         targets: Vec::new(),
         notes: Vec::new(),
     };
     if extras {
+        comparison.options = options::measure(&mut measurer)?;
         comparison.slow = one_slow(&mut measurer)?;
         comparison.waiting = waiting(&mut measurer)?;
     }
     comparison.notes = measurer.finish();
+    if extras && !cfg!(feature = "metrics") {
+        let note = "the rows with metrics require a build with --features metrics";
+        comparison.notes.push(note.to_string());
+    }
     if remote && !args.no_extras {
-        let note = "remote servers cannot be slowed down or silenced; skipped the slow-replica and memory measurements";
+        let note = "remote servers cannot be reconfigured; skipped the measurements of options, of a slow replica and of memory";
         comparison.notes.push(note.to_string());
     }
     comparison.targets = targets::check(&comparison);
@@ -114,8 +127,8 @@ fn cell(
     payload: usize,
     load: Load,
 ) -> Result<Cell, Error> {
-    let duration = measurer.args.setup.duration;
-    let systems = measurer.interleaved([("", servers)], payload, load, duration)?;
+    let setup = servers.setup(&measurer.args.setup);
+    let systems = measurer.interleaved(&System::ALL, &[("", setup)], payload, load)?;
     let n = servers.grpc.len();
     let mut cell = Cell {
         n,
@@ -124,7 +137,7 @@ fn cell(
         load,
         systems: systems
             .into_iter()
-            .map(|(system, [summary])| (system, summary))
+            .filter_map(|(system, mut summaries)| Some((system, summaries.pop()?)))
             .collect(),
         ratios: Vec::new(),
     };
@@ -139,14 +152,18 @@ fn one_slow(measurer: &mut Measurer<'_>) -> Result<Vec<SlowCell>, Error> {
         Servers::start(setup, 3, 0)?,
         Servers::start(setup, 3, SLOW)?,
     );
-    let duration = LONG * setup.duration;
+    let long = |servers: &Servers| Setup {
+        duration: LONG * setup.duration,
+        ..servers.setup(setup)
+    };
+    let variants = [("", long(&without)), ("with a slow replica", long(&with))];
     let mut cells = Vec::new();
     for load in [Load::Rate(SLOW_SERVER_RATE), Load::Concurrency(1)] {
-        let variants = [("", &without), (", one slow", &with)];
-        let systems = measurer.interleaved(variants, PAYLOAD, load, duration)?;
-        let systems = systems.into_iter().map(|(system, [without, with])| {
+        let systems = measurer.interleaved(&System::ALL, &variants, PAYLOAD, load)?;
+        let systems = systems.into_iter().filter_map(|(system, summaries)| {
+            let [without, with] = summaries.try_into().ok()?;
             let p99 = Spread::of_ratio(&with, &without, Figure::P99);
-            (system, Slow { without, with, p99 })
+            Some((system, Slow { without, with, p99 }))
         });
         cells.push(SlowCell {
             load,

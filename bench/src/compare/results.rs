@@ -32,10 +32,13 @@ pub(crate) struct Comparison {
     pub(crate) rounds: u16,
     /// How long each measurement took, in milliseconds.
     pub(crate) duration: u64,
+    /// The timeout of each call in milliseconds, or 0 for none.
+    pub(crate) timeout: u64,
     /// The benchmark's own CPU time per call at the highest concurrency, in microseconds. Every system's result
     /// includes it.
     pub(crate) own_cpu: Option<f64>,
     pub(crate) cells: Vec<Cell>,
+    pub(crate) options: Vec<OptionCell>,
     pub(crate) slow: Vec<SlowCell>,
     pub(crate) waiting: Vec<(System, Waiting)>,
     pub(crate) targets: Vec<Checked>,
@@ -117,6 +120,25 @@ pub(crate) struct Ratios {
     pub(crate) server_cpu: Option<Spread>,
 }
 
+/// Node streams in one setting, with different options.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct OptionCell {
+    pub(crate) n: usize,
+    pub(crate) payload: usize,
+    pub(crate) load: Load,
+    pub(crate) rows: Vec<OptionRow>,
+}
+
+/// The results with one set of options, and their ratios to those of the first row.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct OptionRow {
+    pub(crate) name: &'static str,
+    pub(crate) summary: Summary,
+    pub(crate) per_second: Option<Spread>,
+    pub(crate) client_cpu: Option<Spread>,
+    pub(crate) server_cpu: Option<Spread>,
+}
+
 /// One slow server of three, compared with none.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct SlowCell {
@@ -194,11 +216,13 @@ pub(crate) mod tests {
             client_threads: 2,
             rounds: 3,
             duration: 500,
+            timeout: 30_000,
             own_cpu: Some(0.17),
             cells: vec![
                 cell_of(3, 16, Load::Concurrency(1), rates),
                 cell_of(3, 16, Load::Rate(10), rates),
             ],
+            options: Vec::new(),
             slow: vec![SlowCell {
                 load: Load::Rate(SLOW_SERVER_RATE),
                 systems: vec![

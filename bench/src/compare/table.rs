@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::results::{Cell, Checked, Comparison, Ratios, SLOW, SlowCell, WAITING};
+use super::results::{Cell, Checked, Comparison, OptionCell, Ratios, SLOW, SlowCell, WAITING};
 use crate::args::System;
 use crate::report::{mebibytes, some, whole};
 use crate::stats::{Figure, Spread, Summary, Waiting};
@@ -13,18 +13,25 @@ pub(crate) fn of_all(comparison: &Comparison) -> String {
     // Writing to a string does not fail.
     let _ = writeln!(
         text,
-        "{}, {} client threads; medians of {} rounds of {} ms\n\
+        "{}, {} client threads; medians of {} rounds of {} ms; {}\n\
          the measuring itself takes {} us of client CPU per call, which is in all figures",
         comparison.machine,
         comparison.client_threads,
         comparison.rounds,
         comparison.duration,
+        match comparison.timeout {
+            0 => "no timeout".to_string(),
+            timeout => format!("timeout {timeout} ms, except for bare and raw TCP"),
+        },
         comparison
             .own_cpu
             .map_or_else(|| "-".to_string(), |cpu| format!("{cpu:.2}")),
     );
     for cell in &comparison.cells {
         add_cell(&mut text, cell);
+    }
+    for cell in &comparison.options {
+        add_options(&mut text, cell);
     }
     for cell in &comparison.slow {
         add_slow(&mut text, cell);
@@ -113,6 +120,33 @@ fn add_ratios(text: &mut String, ratios: &[Ratios]) {
             let _ = write!(text, " {:>22}", spread(ratio));
         }
         text.push('\n');
+    }
+}
+
+fn add_options(text: &mut String, cell: &OptionCell) {
+    let OptionCell {
+        n, payload, load, ..
+    } = cell;
+    let _ = writeln!(
+        text,
+        "\noptions of node streams, n = {n}, {payload} B, {load}"
+    );
+    let _ = writeln!(
+        text,
+        "{:<28} {:>9} {:>22} {:>22} {:>22} {:>7}",
+        "options", "calls/s", "ratio (min - max)", "client CPU", "server CPU", "errors"
+    );
+    for row in &cell.rows {
+        let _ = writeln!(
+            text,
+            "{:<28} {:>9.0} {:>22} {:>22} {:>22} {:>7}",
+            row.name,
+            row.summary.median.per_second,
+            spread(row.per_second),
+            spread(row.client_cpu),
+            spread(row.server_cpu),
+            row.summary.median.errors,
+        );
     }
 }
 

@@ -51,7 +51,7 @@ fn measure(args: &Run, servers: &Servers, quorum: usize) -> Result<Measured, Err
     let counts = Arc::new(AtomicBool::new(false));
     let runtime = runtime(&args.setup)?;
     let (tallies, used) = runtime.block_on(async {
-        let client = Client::connect(args.system, servers, quorum, args.setup.metrics).await?;
+        let client = Client::connect(args.system, servers, quorum, &args.setup).await?;
         let tallies = match args.rate {
             Some(rate) => {
                 let counts = Arc::clone(&counts);

@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep};
 
 use super::plan::{Outcome, Plan};
-use super::traffic::{KIB, Operation, closed_loop};
+use super::traffic::{KIB, Operation, START_INTERVAL, closed_loop};
 use crate::error::Error;
 use crate::links::cluster::{Call, Client, Host, LinkSpec, Setup, Tuning};
 
@@ -39,7 +39,7 @@ async fn outage_seconds(setup: Setup, call: Call) -> Outcome {
     let links = [100.0, 100.0, 10.0].map(|megabits| LinkSpec::new(megabits, 10));
     let mut hosts = Host::start_all(setup, links).await?;
     let client = Client::connect(setup, &hosts).await?;
-    let mut successes = closed_loop(&client, 4, &call);
+    let mut successes = closed_loop(&client, 4, START_INTERVAL, &call);
     sleep(BEFORE_CRASH).await;
     hosts[0].crash().await;
 

@@ -15,6 +15,7 @@ use plan::Plan;
 pub(super) fn plan(scenario: Scenario) -> Plan {
     match scenario {
         Scenario::Bandwidth => transfers::bandwidth(),
+        Scenario::Callers => transfers::callers(),
         Scenario::Mixed => transfers::mixed(),
         Scenario::Narrow => transfers::narrow(),
         Scenario::Lagging => failures::lagging(),

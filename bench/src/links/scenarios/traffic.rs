@@ -15,9 +15,9 @@ pub(super) const MIB: usize = 1 << 20;
 /// The pause after a failed call. Without it, calls that fail at once would stop the simulated clock.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The time between the starts of two callers. Multiplexed calls that start together also end together, and would then
+/// The usual time between the starts of two callers. Multiplexed calls that start together also end together, and would then
 /// leave the link idle for a round trip.
-const START_INTERVAL: Duration = Duration::from_millis(2);
+pub(super) const START_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Determines whether the request or the reply carries the payload.
 #[derive(Clone, Copy)]
@@ -52,13 +52,14 @@ impl fmt::Display for Operation {
 pub(super) fn closed_loop(
     client: &Client,
     callers: usize,
+    start_interval: Duration,
     call: &Call,
 ) -> impl Stream<Item = Instant> + use<> {
     let (sender, successes) = mpsc::unbounded();
     for caller in 0..callers as u32 {
         let (client, call, sender) = (client.clone(), call.clone(), sender.clone());
         tokio::spawn(async move {
-            sleep(caller * START_INTERVAL).await;
+            sleep(caller * start_interval).await;
             while !sender.is_closed() {
                 match client.call(&call).await {
                     Ok(()) => _ = sender.unbounded_send(Instant::now()),

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use tokio::time::sleep;
 
 use super::plan::{Outcome, Plan};
-use super::traffic::{KIB, MIB, Operation, closed_loop, latency};
+use super::traffic::{KIB, MIB, Operation, START_INTERVAL, closed_loop, latency};
 use crate::links::cluster::{Call, Client, Host, LinkSpec, Setup, Tuning};
 
 pub(super) fn bandwidth() -> Plan {
@@ -19,26 +19,54 @@ pub(super) fn bandwidth() -> Plan {
         let link = LinkSpec::new(1000.0, round_trip_ms);
         for operation in Operation::ALL {
             let name = format!("{operation}, {round_trip_ms} ms round trip");
-            plan.add(name, move |setup| link_share(setup, link, operation));
+            plan.add(name, move |setup| {
+                link_share(setup, link, operation, 128, START_INTERVAL)
+            });
         }
     }
     plan
 }
 
-async fn link_share(setup: Setup, link: LinkSpec, operation: Operation) -> Outcome {
-    const CALLERS: usize = 128;
+pub(super) fn callers() -> Plan {
+    let mut plan = Plan::new(
+        "Share of a 1 Gbit/s link with a 100 ms round trip, used by callers of 256 KiB that start together",
+        None,
+    );
+    let link = LinkSpec::new(1000.0, 100);
+    for operation in Operation::ALL {
+        for callers in [64, 128, 256] {
+            let name = format!("{operation}, {callers} callers");
+            plan.add(name, move |setup| {
+                link_share(setup, link, operation, callers, Duration::ZERO)
+            });
+        }
+    }
+    plan
+}
+
+async fn link_share(
+    setup: Setup,
+    link: LinkSpec,
+    operation: Operation,
+    callers: usize,
+    start_interval: Duration,
+) -> Outcome {
     const PAYLOAD_BYTES: usize = 256 * KIB;
     // Multiplexed calls complete in waves, so measure whole waves instead of a fixed time.
-    const WARMUP_CALLS: usize = 4 * CALLERS;
-    const CALLS: usize = 8 * CALLERS;
+    let (warmup_calls, calls) = (4 * callers, 8 * callers);
 
     let hosts = Host::start_all(setup, [link; 3]).await?;
     let client = Client::connect(setup, &hosts).await?;
-    let successes = closed_loop(&client, CALLERS, &operation.of(PAYLOAD_BYTES));
-    let times: Vec<_> = successes.skip(WARMUP_CALLS).take(CALLS + 1).collect().await;
-    let ideal = link.time_for(CALLS * PAYLOAD_BYTES);
+    let successes = closed_loop(
+        &client,
+        callers,
+        start_interval,
+        &operation.of(PAYLOAD_BYTES),
+    );
+    let times: Vec<_> = successes.skip(warmup_calls).take(calls + 1).collect().await;
+    let ideal = link.time_for(calls * PAYLOAD_BYTES);
     Ok(times
-        .get(CALLS)
+        .get(calls)
         .map(|&end| ideal.div_duration_f64(end - times[0])))
 }
 
@@ -67,7 +95,7 @@ async fn empty_call_ms(setup: Setup, bulk: Option<Operation>) -> Outcome {
             lane: (setup.tuning == Some(Tuning::BulkLane)).then_some("bulk"),
             ..operation.of(2 * MIB)
         };
-        closed_loop(&client, 16, &call)
+        closed_loop(&client, 16, START_INTERVAL, &call)
     });
     let probes = (0..PROBES).map(async |probe| {
         sleep(WARMUP + probe * PROBE_INTERVAL).await;
