@@ -61,7 +61,7 @@ impl Deframing {
     #[expect(clippy::should_implement_trait, reason = "not an iterator")]
     pub fn next(&mut self) -> Result<Option<Event>, Status> {
         let received = self.0.next()?;
-        Ok(received.map(|received| match received {
+        Ok(received.map(|received| match received.decode() {
             Received::Message(message) => Event::Message(Message::of(message)),
             Received::Malformed(_) => Event::Malformed,
             Received::TooLarge(message, _) => Event::TooLarge {
@@ -115,7 +115,7 @@ impl Message {
             number: self.number,
             method: Some(MethodName::Received(&self.method)),
             status: status.as_ref(),
-            entry: entry.map(|(key, value)| (key.as_str(), value.as_str())),
+            entry: entry.map(|(key, value)| (key.as_str(), value.as_bytes())),
             ..MessageHeader::default()
         };
         let frame = head.encode_empty().ok()?;

@@ -155,6 +155,7 @@ impl Decoder for AnyCodec {
 }
 
 /// Decodes a reply.
+#[inline]
 pub(crate) fn decode<R: Message + Default>(message: impl Buf) -> Result<R, Status> {
     // `Message::decode` may be user code.
     let decoded = catch_panic(|| R::decode(message)).map_err(|Panicked(message)| {

@@ -11,12 +11,13 @@ mod outcome;
 mod request;
 mod size_limit;
 pub(crate) mod status;
+mod timer;
 
 pub use address::NodeSpec;
 pub(crate) use address::{Address, NodeAddress};
 pub use codec::AnyMessage;
 pub(crate) use codec::{AnyCodec, decode};
-pub(crate) use deadline::{Deadline, DeadlineTimer, GRPC_TIMEOUT, parse_grpc_timeout};
+pub(crate) use deadline::{Deadline, GRPC_TIMEOUT, parse_grpc_timeout};
 pub use id::{ConfigurationId, NodeId};
 pub(crate) use identity_headers::{
     ANONYMOUS_NODE_ID, ExpectedPeer, LocalIdentity, accept_calls, claimed_id, copy_identity,
@@ -29,3 +30,4 @@ pub(crate) use outcome::{code_name, is_failure, is_server_error};
 pub use request::Transport;
 pub(crate) use request::{Envelope, SendNotifier, SendResult};
 pub(crate) use size_limit::{MessageSize, Side};
+pub(crate) use timer::{DeadlineTimer, SpareTimers};

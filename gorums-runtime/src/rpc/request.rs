@@ -23,6 +23,7 @@ pub(crate) struct Envelope {
 
 impl Envelope {
     /// Creates the envelope for a call of `M` that starts at `now`.
+    #[inline]
     pub(crate) fn new<M: Method>(
         metadata: Option<Arc<MetadataMap>>,
         deadline: Deadline,
@@ -51,6 +52,7 @@ impl Envelope {
     }
 
     /// Creates an envelope that sends the deadline to the nodes, even for a client-streaming method.
+    #[inline]
     pub(crate) fn with_timeout<M: Method>(
         mut metadata: Option<Arc<MetadataMap>>,
         deadline: Deadline,
@@ -79,15 +81,16 @@ impl Envelope {
     }
 
     /// Returns the request metadata, without the timeout.
+    #[inline]
     pub(crate) fn metadata(&self) -> Option<&MetadataMap> {
         self.metadata.as_deref()
     }
 
     /// Returns the `grpc-timeout` metadata entry.
     #[inline]
-    pub(crate) fn timeout(&self) -> Option<(&'static str, &str)> {
+    pub(crate) fn timeout(&self) -> Option<(&'static str, &[u8])> {
         let timeout = self.timeout.as_ref()?;
-        Some((GRPC_TIMEOUT, timeout.as_str()))
+        Some((GRPC_TIMEOUT, timeout.as_bytes()))
     }
 }
 

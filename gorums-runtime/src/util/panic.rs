@@ -15,7 +15,7 @@ const MAX_PANIC_MESSAGE_BYTES: usize = 4 * 1024;
 pub(crate) struct Panicked(pub(crate) String);
 
 /// Runs user code and catches its panic, so that only the current call fails.
-#[inline]
+#[inline(always)]
 pub(crate) fn catch_panic<T>(function: impl FnOnce() -> T) -> Result<T, Panicked> {
     // Unwind safety: any state that the function was changing is dropped with the call.
     catch_unwind(AssertUnwindSafe(function)).map_err(|payload| Panicked::from_payload(&*payload))

@@ -236,7 +236,7 @@ mod tests {
         deframer.push(bytes);
         let mut numbers = Vec::new();
         while let Some(received) = deframer.next().expect("they are messages") {
-            match received {
+            match received.decode() {
                 Received::Message(message) => numbers.push(message.number()),
                 other => panic!("{other:?}"),
             }

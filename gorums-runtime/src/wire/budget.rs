@@ -42,6 +42,7 @@ impl Backpressure {
     }
 
     /// Returns whether both the queue and the budget have capacity.
+    #[inline]
     pub(super) fn is_open(&self) -> bool {
         !self.is_full.load(Ordering::Acquire) && !self.budget.is_full()
     }

@@ -12,7 +12,7 @@ use prost::encoding::{self, DecodeContext, WireType};
 use tonic::Status;
 use tonic::codec::CompressionEncoding;
 
-use super::fields::{field, key, varint};
+use super::fields::{field, key};
 use super::headers::ACCEPT_ENCODING;
 use super::prefix::{PREFIX_BYTES, decode_prefix, encode_prefix};
 use super::send_buffer::padded;
@@ -233,7 +233,7 @@ fn read_growing(mut decoder: impl Read, size: usize, output: &mut Vec<u8>) -> io
 /// is not compressed.
 pub(super) fn split_compressed(message: &[u8]) -> Option<(usize, &[u8])> {
     let mut fields = message.strip_prefix(&[key::UNCOMPRESSED_SIZE])?;
-    let size = varint(&mut fields).ok()?;
+    let size = encoding::decode_varint(&mut fields).ok()?;
     Some((usize::try_from(size).unwrap_or(usize::MAX), fields))
 }
 
@@ -267,7 +267,7 @@ mod tests {
         let header = MessageHeader {
             number: 7,
             method: Some(MethodName::Received(method.as_bytes())),
-            entry: Some(("key", "value")),
+            entry: Some(("key", b"value")),
             ..MessageHeader::default()
         };
         header.encode(payload).expect("small").as_slice()[PREFIX_BYTES..].to_vec()
@@ -385,7 +385,11 @@ mod tests {
         let mut cx = Context::from_waker(Waker::noop());
         for _ in 0..3 {
             assert!(reader.poll_more(&mut cx).is_ready());
-            assert!(matches!(reader.next(), Ok(Some(Received::Message(_)))));
+            let next = reader.next().expect("it decompresses");
+            assert!(matches!(
+                next.map(|it| it.decode()),
+                Some(Received::Message(_))
+            ));
             assert!(matches!(reader.next(), Ok(None)));
             assert!(reader.poll_more(&mut cx).is_pending());
         }

@@ -46,6 +46,7 @@ impl Usage {
         encode(direction, &format!("{}{suffix}", self.used))
     }
 
+    #[inline]
     pub(crate) fn decode(message: &StreamMessage<'_>) -> Option<Self> {
         let value = value(message)?;
         let (used, waiting) = match value.split_once(' ') {
@@ -75,7 +76,7 @@ impl Grant {
 fn encode(direction: u64, value: &str) -> Option<GrpcFrame> {
     let header = MessageHeader {
         number: direction,
-        entry: Some((CREDIT, value)),
+        entry: Some((CREDIT, value.as_bytes())),
         ..MessageHeader::default()
     };
     // Encoding fails only for oversized messages.

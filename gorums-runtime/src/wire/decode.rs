@@ -10,8 +10,10 @@ use tonic::{Code, Status};
 use super::buffer::Payload;
 use super::encode::END;
 use super::fields::{
-    EntryIter, MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, RawMetadata, field, key, varint,
+    EntryIter, MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, RawMetadata, field, key, split_field,
+    split_varint,
 };
+use crate::rpc::MethodDescriptor;
 use crate::rpc::status::{bounded, shortened};
 
 /// Further details of a received status are dropped.
@@ -66,55 +68,29 @@ pub(crate) struct RpcStatus {
 
 impl<'a> StreamMessage<'a> {
     /// Decodes `bytes`, which must be a subslice of `source`.
-    #[inline]
+    #[cfg(any(test, feature = "_bench", feature = "_fuzz"))]
     pub(crate) fn decode(bytes: &'a [u8], source: &'a Bytes) -> Result<Self, DecodeError> {
-        match Self::decode_fast(bytes, source) {
-            Some(message) => Ok(message),
-            None => Self::decode_slow(bytes, source),
-        }
+        Self::decode_fast(bytes, source).map_or_else(|| Self::decode_slow(bytes, source), Ok)
     }
 
-    #[cold]
-    fn decode_slow(bytes: &'a [u8], source: &'a Bytes) -> Result<Self, DecodeError> {
+    /// Decodes a message of any layout.
+    pub(super) fn decode_slow(bytes: &'a [u8], source: &'a Bytes) -> Result<Self, DecodeError> {
         let mut message = Self::empty(source);
         message.read(bytes)?;
         Ok(message)
     }
 
-    /// Decodes the common layout: number, short method name, optional metadata and payload, in that order.
-    #[inline]
-    fn decode_fast(bytes: &'a [u8], source: &'a Bytes) -> Option<Self> {
+    /// Decodes the common layout: number, method name, metadata and payload, in that order.
+    #[inline(always)]
+    pub(super) fn decode_fast(bytes: &'a [u8], source: &'a Bytes) -> Option<Self> {
         let [key::NUMBER, rest @ ..] = bytes else {
             return None;
         };
-        let (mut number, mut at) = (0, 0);
-        loop {
-            let byte = *rest.get(at)?;
-            if at == 9 {
-                return None;
-            }
-            number |= u64::from(byte & 0x7f) << (7 * at);
-            at += 1;
-            if byte < 0x80 {
-                break;
-            }
-        }
-        let [key::METHOD, len @ ..0x80, rest @ ..] = &rest[at..] else {
-            return None;
-        };
-        let (method, rest) = rest.split_at_checked(usize::from(*len))?;
+        let (number, rest) = split_varint(rest)?;
+        let (method, rest) = split_field(key::METHOD, rest)?;
         let (entries, rest) = EntryIter::split(rest)?;
-        let payload = match rest {
-            [key::PAYLOAD, len @ ..0x80, payload @ ..] if payload.len() == usize::from(*len) => {
-                payload
-            }
-            [key::PAYLOAD, a @ 0x80..=0xff, b @ ..0x80, payload @ ..]
-                if payload.len() == usize::from(*a & 0x7f) | usize::from(*b) << 7 =>
-            {
-                payload
-            }
-            [] => rest,
-            _ => return None,
+        let (payload, []) = split_field(key::PAYLOAD, rest)? else {
+            return None;
         };
         Some(Self {
             number,
@@ -159,6 +135,14 @@ impl<'a> StreamMessage<'a> {
         self.method
     }
 
+    /// Returns whether the message names `method`.
+    #[inline]
+    pub(crate) fn is_of(&self, method: &MethodDescriptor) -> bool {
+        let (service, name) = (method.service().as_bytes(), method.name().as_bytes());
+        let rest = self.method.strip_prefix(service);
+        rest.and_then(<[u8]>::split_first) == Some((&b'.', name))
+    }
+
     pub(crate) fn payload(&self) -> Payload<'a> {
         self.payload
     }
@@ -196,7 +180,7 @@ impl<'a> StreamMessage<'a> {
             let (tag, wire_type) = encoding::decode_key(&mut rest)?;
             if tag == 1 {
                 encoding::check_wire_type(WireType::Varint, wire_type)?;
-                self.number = varint(&mut rest)?;
+                self.number = encoding::decode_varint(&mut rest)?;
                 continue;
             }
             if tag > 5 {
@@ -392,6 +376,40 @@ mod tests {
         let encoded = MetadataEntry { key, value }.encode_length_delimited_to_vec();
         field.extend(encoded);
         field
+    }
+
+    #[test]
+    fn fast_path_agrees_with_slow_path() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        let mut accepted = 0;
+        for _ in 0..4_000 {
+            let mut bytes = Vec::new();
+            encoding::uint64::encode(1, &(rng.u64(..) >> rng.u32(..64)), &mut bytes);
+            let mut text = || "t".repeat(rng.usize(..20_000) >> rng.u32(..16));
+            encoding::string::encode(2, &text(), &mut bytes);
+            bytes.extend([entry(&text(), &text()), entry("grpc-timeout", "5S")].concat());
+            encoding::string::encode(5, &text(), &mut bytes);
+            match rng.u8(..3) {
+                0 => bytes.truncate(rng.usize(..bytes.len())),
+                1 => {
+                    let index = rng.usize(..bytes.len().min(60));
+                    bytes[index] = rng.u8(..);
+                }
+                _ => {}
+            }
+            let bytes = Bytes::from(bytes);
+            let Some(fast) = StreamMessage::decode_fast(&bytes, &bytes) else {
+                continue;
+            };
+            accepted += 1;
+            let slow = StreamMessage::decode_slow(&bytes, &bytes).expect("the fast path took it");
+            let fields =
+                |it: &StreamMessage<'_>| (it.number, it.method.to_vec(), it.payload.share());
+            assert_eq!(fields(&fast), fields(&slow));
+            assert!(fast.entries().eq(slow.entries()) && slow.failure().is_none());
+            assert_eq!(fast.entries().timeout(), slow.entries().timeout());
+        }
+        assert!(accepted > 1_000, "{accepted}");
     }
 
     #[test]

@@ -21,7 +21,7 @@ use prost::encoding::{DecodeContext, decode_key, encode_varint, encoded_len_vari
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-use super::fields::{field, key, varint};
+use super::fields::{field, key};
 use super::headers::{ACCEPT_ENCODING, CREDIT, EXTENSIONS, FLUSH_NAME, KEEP_ALIVE, PROXIED};
 use super::prefix::{PREFIX_BYTES, decode_prefix, encode_prefix};
 use crate::rpc::{refuse_calls, status};
@@ -176,7 +176,9 @@ impl Decoder {
             return Ok(());
         }
         let rest = len - length.len();
-        let metadata = varint(&mut length).ok().filter(|&it| it < rest as u64);
+        let metadata = prost::encoding::decode_varint(&mut length)
+            .ok()
+            .filter(|&it| it < rest as u64);
         let metadata = metadata.ok_or_else(malformed)? as usize;
         (self.metadata_left, self.payload_left) = (Some(metadata), rest - metadata);
         self.header.clear();
@@ -269,7 +271,7 @@ mod tests {
                 let header = MessageHeader {
                     number: rng.u64(..),
                     method: Some(MethodName::Received(method)),
-                    entry: rng.bool().then_some(("key", &value)),
+                    entry: rng.bool().then_some(("key", value.as_bytes())),
                     ..MessageHeader::default()
                 };
                 let frame = header

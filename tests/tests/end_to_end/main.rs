@@ -6,6 +6,7 @@ mod addresses;
 mod aggregate_call;
 mod backoff;
 mod bad_responses;
+mod blocking_handlers;
 mod burst;
 mod call_limits;
 mod cancellation;

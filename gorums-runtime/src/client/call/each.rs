@@ -254,12 +254,12 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
     fn begin(self) -> Result<RunningCall<BoxEnding<T, O>>, QuorumCallError> {
         let EachCall {
             method,
-            configuration,
+            mut configuration,
             mut options,
             steps,
         } = self.call;
         options.thrifty = None;
-        let configuration = configuration.prepare_call(method, &mut options);
+        configuration.prepare_call(method, &mut options);
         let kind = CallKind::Quorum(&configuration);
         let mut scope = CallScope::new(method, kind, &options);
         let _span = scope.enter();
@@ -276,9 +276,10 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
                 (state, steps.inspect(|_| drop(running)).boxed())
             });
         let steps = steps.collect();
-        RunningCall::start(self.ending, configuration, options, |nodes, options| {
-            FanOut::with_steps(method, nodes, options, scope, steps)
-        })
+        let fan_out = |nodes| FanOut::with_steps(method, nodes, &options, scope, steps);
+        let mut call = RunningCall::new(self.ending, configuration, &options, fan_out);
+        call.start(&options)?;
+        Ok(call)
     }
 }
 

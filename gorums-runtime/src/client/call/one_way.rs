@@ -193,9 +193,8 @@ impl<M: Method> MulticastCall<M> {
     /// Sends the requests.
     pub fn start(self) -> Multicast {
         let mut args = self.0;
-        let configuration = args
-            .configuration
-            .prepare_call(&M::DESCRIPTOR, &mut args.options);
+        args.prepare(&M::DESCRIPTOR);
+        let configuration = args.configuration;
         let kind = CallKind::Multicast(&configuration);
         Multicast::start::<M>(kind, args.request, args.per_node, args.options)
     }

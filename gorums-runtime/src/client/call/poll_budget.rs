@@ -29,6 +29,7 @@ impl PollBudget {
     }
 
     /// Returns whether the budget is exhausted, and resets it if so.
+    #[inline]
     pub(crate) fn is_exhausted(&mut self) -> bool {
         if self.unchecked.0 < Self::CHECK_INTERVAL.0 && self.unchecked.1 < Self::CHECK_INTERVAL.1 {
             return false;

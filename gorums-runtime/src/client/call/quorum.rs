@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 use super::decide::{Decide, Decided};
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
 use super::not_a_future::not_a_future;
-use super::quorum_future::{FutureState, OpenedCall, QuorumCallFuture, WithNodeIdsFuture};
+use super::quorum_future::{FutureState, QuorumCallFuture, WithNodeIdsFuture};
 use super::replies::Replies;
 use super::rest::Rest;
 use super::stub::{CallArgs, Caller};
@@ -129,7 +129,7 @@ impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
     ///
     /// Fails in the same cases as awaiting the call.
     pub async fn with_rest(self) -> Result<(M::Output, Rest<M::Reply>), QuorumCallError> {
-        OpenedCall::run_with_rest(self).await
+        FutureState::Ready(Some(self)).run_with_rest().await
     }
 }
 

@@ -130,7 +130,7 @@ impl<M: Method> Responses<M> {
 
     /// Runs the interceptors and admission control. Returns an error for every node if they reject the call.
     fn open(&mut self, mut call: Box<CallArgs<M::Request>>) -> Result<(), Vec<NodeError>> {
-        *call = call.prepare(&M::DESCRIPTOR);
+        call.prepare(&M::DESCRIPTOR);
         let kind = CallKind::Responses(&call.configuration);
         let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &call.options);
         let _span = scope.enter();
@@ -184,7 +184,7 @@ impl<R: Send + 'static> RunningResponses<R> {
         } = call;
         let _span = scope.enter();
         options.thrifty = None;
-        let mut fan_out = FanOut::new::<M>(Target::Configuration(configuration), options, scope);
+        let mut fan_out = FanOut::new::<M>(Target::Configuration(configuration), &options, scope);
         if let Err(panic) =
             catch_panic(|| fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All))
         {
@@ -238,7 +238,7 @@ impl<R: Send + 'static> RunningResponses<R> {
             self.end(CallOutcome::Cancelled);
             return Poll::Ready(Err(errors));
         }
-        ready!(self.fan_out.scope.poll_deadline(cx));
+        ready!(self.fan_out.poll_deadline(cx));
         Poll::Ready(Err(self.end_late()))
     }
 

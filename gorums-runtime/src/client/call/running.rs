@@ -20,7 +20,9 @@ use super::replies::{Replies, ReplyLimitExceeded};
 use super::responses::RunningResponses;
 use super::rest::Rest;
 use crate::client::configuration::Configuration;
-use crate::client::fan_out::{FanOut, INLINE_NODES, NodeResponse, NodeState, Progress, Recipients};
+use crate::client::fan_out::{
+    FanOut, INLINE_NODES, NodeResponse, NodeState, Progress, Recipients, reply_limit,
+};
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::CallOptions;
@@ -70,49 +72,51 @@ pub(super) struct RunningCall<P: Plan> {
 type End<T> = Result<T, Undecided>;
 
 impl<P: Plan> RunningCall<P> {
-    /// Sends the requests. A thrifty call defers this to its first poll.
-    #[inline]
-    pub(super) fn start(
+    /// Creates a call that has sent nothing. It is large, so move it to its place before you [`start`](Self::start) it.
+    #[inline(always)]
+    pub(super) fn new(
         plan: P,
         configuration: Configuration,
-        options: CallOptions,
-        fan_out: impl FnOnce(Configuration, CallOptions) -> FanOut<P::Reply>,
-    ) -> Result<Self, QuorumCallError> {
-        let grace = options.grace().map(Grace::new);
-        let (cancel_rest, observes_failures) = (options.cancel_rest, options.observes_failures);
-        let (size, is_thrifty) = (configuration.size(), options.thrifty.is_some());
-        let outage = Outage::among(configuration.as_slice());
-        let closing = (configuration.transport() == Transport::Grpc)
+        options: &CallOptions,
+        fan_out: impl FnOnce(Configuration) -> FanOut<P::Reply>,
+    ) -> Self {
+        let nodes = configuration.as_slice();
+        let (outage, grace) = (Outage::among(nodes), options.grace().map(Grace::new));
+        let closing = (nodes.first().map(Node::transport) == Some(Transport::Grpc))
             .then(|| Box::pin(configuration.tasks().closed().clone().cancelled_owned()));
-        let fan_out = fan_out(configuration, options);
         let mut replies = if P::STREAMED_BYTES.is_some() {
-            Replies::streaming(size, fan_out.reply_limit())
+            Replies::streaming(nodes.len(), reply_limit(nodes))
         } else {
-            Replies::of(size)
+            Replies::of(nodes.len())
         };
-        replies.prepare(outage.clone(), observes_failures);
-        let mut call = Self {
+        replies.prepare(outage.clone(), options.observes_failures);
+        Self {
+            fan_out: fan_out(configuration),
             plan,
-            fan_out,
+            grace,
             replies,
             nodes: Nodes::new(),
             errors: Vec::new(),
             lost: Vec::new(),
-            grace,
             outage,
             closing,
-            cancel_rest,
-        };
-        if !is_thrifty
-            && let Err(cause) = call
-                .contact(Recipients::All)
-                .and_then(|()| call.check_reachable())
-        {
-            call.fan_out.scope.end(cause.kind.into());
-            let error = QuorumCallError::new(call.fan_out.method_name(), cause, 0, Vec::new());
-            return Err(error.with_contacted(call.fan_out.contacted()));
+            cancel_rest: options.cancel_rest,
         }
-        Ok(call)
+    }
+
+    /// Sends the requests. A thrifty call defers this to its first poll.
+    #[inline]
+    pub(super) fn start(&mut self, options: &CallOptions) -> Result<(), QuorumCallError> {
+        if options.thrifty.is_none()
+            && let Err(cause) = self
+                .contact(Recipients::All)
+                .and_then(|()| self.check_reachable())
+        {
+            self.fan_out.scope.end(cause.kind.into());
+            let error = QuorumCallError::new(self.fan_out.method_name(), cause, 0, Vec::new());
+            return Err(error.with_contacted(self.fan_out.contacted()));
+        }
+        Ok(())
     }
 
     /// Sends the request to `nodes`.
@@ -123,8 +127,10 @@ impl<P: Plan> RunningCall<P> {
     #[inline]
     fn contact(&mut self, nodes: Recipients<'_>) -> Result<(), Undecided> {
         let skipped = catch_panic(|| self.plan.contact(&mut self.fan_out, nodes))?;
-        self.replies.skip(skipped.len());
-        self.lost.extend(skipped);
+        if !skipped.is_empty() {
+            self.replies.skip(skipped.len());
+            self.lost.extend(skipped);
+        }
         Ok(())
     }
 
@@ -177,12 +183,14 @@ impl<P: Plan> RunningCall<P> {
 
     /// Processes responses. Those that are ready when the deadline passes or the manager closes
     /// still count, up to the poll budget.
+    #[inline]
     fn poll_responses(&mut self, cx: &mut Context<'_>) -> Poll<End<P::Output>> {
-        let mut budget = PollBudget::default();
+        // Only streamed replies can be endless.
+        let mut budget = P::STREAMED_BYTES.map(|_| PollBudget::default());
         let must_yield = loop {
             let end = match self.fan_out.poll_progress(cx) {
                 Poll::Ready(Progress::Response(node, response)) => {
-                    self.process(node, response, &mut budget)
+                    self.process(node, response, budget.as_mut())
                 }
                 Poll::Ready(Progress::Contact(nodes)) => {
                     // A call that can never succeed has no grace period.
@@ -200,7 +208,7 @@ impl<P: Plan> RunningCall<P> {
             if let Some(end) = end {
                 return Poll::Ready(end);
             }
-            if budget.is_exhausted() {
+            if budget.as_mut().is_some_and(PollBudget::is_exhausted) {
                 break true;
             }
         };
@@ -209,12 +217,13 @@ impl<P: Plan> RunningCall<P> {
         {
             return Poll::Ready(Err(QuorumCallErrorKind::Closed.into()));
         }
-        let scope = &mut self.fan_out.scope;
         // On a busy runtime the timer may fire late.
-        if scope.poll_deadline(cx).is_ready() || must_yield && scope.deadline.has_passed() {
+        if self.fan_out.poll_deadline(cx).is_ready()
+            || must_yield && self.fan_out.scope.deadline.has_passed()
+        {
             return Poll::Ready(Err(QuorumCallErrorKind::DeadlineExceeded.into()));
         }
-        if scope.poll_parent_cancelled(cx).is_ready() {
+        if self.fan_out.scope.poll_parent_cancelled(cx).is_ready() {
             return Poll::Ready(Err(QuorumCallErrorKind::Cancelled.into()));
         }
         if must_yield {
@@ -224,11 +233,12 @@ impl<P: Plan> RunningCall<P> {
     }
 
     /// Processes one response. Returns `Some` if it ends the call.
+    #[inline(always)]
     fn process(
         &mut self,
         node: NodeId,
         arrived: NodeResponse<P::Reply>,
-        budget: &mut PollBudget,
+        budget: Option<&mut PollBudget>,
     ) -> Option<End<P::Output>> {
         let reply = match arrived {
             Ok(Some(reply)) => reply,
@@ -236,7 +246,7 @@ impl<P: Plan> RunningCall<P> {
             Err(error) => return self.fail(error),
         };
         let mut bytes = 0;
-        if let Some(size) = P::STREAMED_BYTES {
+        if let (Some(size), Some(budget)) = (P::STREAMED_BYTES, budget) {
             bytes = size(&reply);
             budget.consume(bytes);
         }
@@ -338,6 +348,7 @@ impl<P: Plan> RunningCall<P> {
         QuorumCallErrorKind::Incomplete
     }
 
+    #[inline]
     fn end(&mut self, end: End<P::Output>) -> Result<(P::Output, Nodes), QuorumCallError> {
         let value = end.map_err(|cause| self.end_undecided(cause))?;
         self.expedite_if_critical();

@@ -176,7 +176,7 @@ impl<M: Method> NodeCall<M> {
         admitted.map_err(|rejection| rejection.error(&node))?;
         let _span = scope.enter();
         self.options.thrifty = None;
-        let mut fan_out = FanOut::new::<M>(Target::Node(node), self.options, scope);
+        let mut fan_out = FanOut::new::<M>(Target::Node(node), &self.options, scope);
         match self.stream {
             Some(requests) => fan_out.upload(requests.into_inner()),
             None => drop(fan_out.contact::<M>(&self.request, None, Recipients::All)),
@@ -193,7 +193,7 @@ fn poll_outcome<R: Send + 'static>(
     let _span = fan_out.scope.enter();
     let outcome = match fan_out.poll_response(cx) {
         Poll::Ready(next) => next.and_then(|(_, response)| response.transpose()),
-        Poll::Pending if fan_out.scope.poll_deadline(cx).is_ready() => {
+        Poll::Pending if fan_out.poll_deadline(cx).is_ready() => {
             fan_out.cancel_single(None).map(Err)
         }
         Poll::Pending => {

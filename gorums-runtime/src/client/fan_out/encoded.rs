@@ -17,7 +17,7 @@ pub(crate) enum Encoded {
 
 impl Encoded {
     /// Encodes `request` for any node of the same manager as `node`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn new(
         node: &Node,
         id: CallNumber,

@@ -2,18 +2,17 @@
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
 use futures::stream::{BoxStream, FuturesUnordered};
 use futures::{FutureExt, StreamExt};
 use tokio::time::Instant;
 use tonic::Status;
 
-use crate::client::grpc::{EncodedReply, Failure};
+use crate::client::grpc::{EncodedReply, EncodedRequest, Failure};
 use crate::client::node::Node;
-use crate::client::node_state::{Attempt, DrainToken, Scrutiny};
+use crate::client::node_state::{Attempt, DrainToken, Latency, Scrutiny};
 use crate::client::stream::{Event, Reply};
-use crate::rpc::{Deadline, Transport};
+use crate::rpc::{Deadline, MethodDescriptor, Transport};
 use crate::util::{Panicked, catch_panic};
 
 /// The concurrent RPCs of one call.
@@ -50,6 +49,28 @@ pub(super) fn until_closed(
     }
 }
 
+/// Starts the RPC of a call to `node`, which `is_single` if the call has no other nodes.
+// Its futures take several pages of stack, which calls on node streams must not touch.
+#[inline(never)]
+pub(super) fn start(
+    request: EncodedRequest,
+    node: &Node,
+    method: &MethodDescriptor,
+    is_single: bool,
+    drain: Option<DrainToken>,
+) -> EncodedReplies {
+    if method.streams_replies() {
+        return request.replies(node.channels()).boxed();
+    }
+    let exchange = request.exchange(node.channels(), None);
+    let drain = drain.or_else(|| node.info().drain.track_new_call());
+    if is_single {
+        unary(until_closed(node, exchange), drain)
+    } else {
+        unary(exchange, drain)
+    }
+}
+
 /// Converts the next item of an RPC to `node` into the event that a node stream would deliver.
 pub(super) fn event(
     next: Option<Result<EncodedReply, Failure>>,
@@ -68,10 +89,10 @@ pub(super) fn event(
 }
 
 /// Returns the time since `sent_at`, excluding the time spent connecting.
-fn latency(node: &Node, sent_at: Instant) -> Duration {
+fn latency(node: &Node, sent_at: Instant) -> Latency {
     let is_own_connection = node.transport() == Transport::Grpc;
     let connected_at = node.channels().connected_at().filter(|_| is_own_connection);
-    connected_at.map_or(sent_at, |at| at.max(sent_at)).elapsed()
+    Latency::sample(connected_at.map_or(sent_at, |at| at.max(sent_at)).elapsed())
 }
 
 /// Lets an RPC continue as a straggler. Its replies only update the node's health.

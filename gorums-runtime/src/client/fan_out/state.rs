@@ -27,6 +27,8 @@ pub(crate) const INLINE_NODES: usize = 9;
 
 /// The state of one node in a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// An explicit tag makes the tests for a set of states cheap.
+#[repr(u8)]
 pub(crate) enum NodeState {
     NotContacted,
     /// The per-node function returned no request.
@@ -121,7 +123,7 @@ pub(super) enum Action {
 
 impl CallState {
     /// Creates the state of a call to `nodes` nodes.
-    #[inline]
+    #[inline(always)]
     pub(super) fn new(
         nodes: usize,
         started_at: Instant,
@@ -180,7 +182,7 @@ impl CallState {
     }
 
     /// Starts an attempt. An ordinary call ignores `now`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn send(&mut self, index: usize, nodes: &[Node], now: Instant) {
         let state = match &mut self.policy {
             None => NodeState::InFlight,
@@ -206,7 +208,7 @@ impl CallState {
     }
 
     /// Records an accepted reply. More may follow if it `is_streamed`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn reply(&mut self, index: usize, nodes: &[Node], is_streamed: bool) {
         if let Some(policy) = &self.policy
             && !matches!(self.nodes[index], NodeState::Streaming | NodeState::Local)
@@ -334,7 +336,7 @@ impl CallState {
         self.policy.as_mut()?.selection.as_mut()
     }
 
-    #[inline]
+    #[inline(always)]
     fn set(&mut self, index: usize, state: NodeState) {
         let before = std::mem::replace(&mut self.nodes[index], state);
         self.pending += usize::from(state.is_pending());
@@ -396,7 +398,7 @@ impl Policy {
         history.due_at = Some(due_at);
         let budget = node.health().retry_budget.as_ref();
         history.failures < retry.max_attempts
-            && retry.applies_to(status.code())
+            && retry.codes.contains(status.code())
             && !self.deadline.had_passed(due_at)
             && !node.info().is_closed()
             && budget.is_none_or(|budget| budget.take(1) == 1)

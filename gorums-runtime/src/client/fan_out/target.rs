@@ -42,11 +42,14 @@ impl Recipients<'_> {
     /// Returns the node indices for a call to `size` nodes.
     #[inline]
     pub(super) fn indices(self, size: usize) -> impl Iterator<Item = usize> + Clone {
-        let (all, some) = match self {
-            Self::All => (0..size, &[][..]),
-            Self::At(some) => (0..0, some),
+        let len = match self {
+            Self::All => size,
+            Self::At(indices) => indices.len(),
         };
-        all.chain(some.iter().copied())
+        (0..len).map(move |position| match self {
+            Self::All => position,
+            Self::At(indices) => indices[position],
+        })
     }
 }
 

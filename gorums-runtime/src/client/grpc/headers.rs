@@ -43,8 +43,10 @@ impl RequestHead {
         if let Some(metadata) = envelope.metadata() {
             headers.extend(metadata.clone().into_headers());
         }
-        if let Some((name, timeout)) = envelope.timeout() {
-            insert(&mut headers, HeaderName::from_static(name), timeout);
+        if let Some((name, timeout)) = envelope.timeout()
+            && let Ok(timeout) = HeaderValue::from_bytes(timeout)
+        {
+            headers.insert(HeaderName::from_static(name), timeout);
         }
         for name in NOT_IN_REQUESTS {
             headers.remove(name);

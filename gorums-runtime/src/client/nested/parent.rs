@@ -49,6 +49,7 @@ pub(crate) trait ParentCall: Send + Sync {
 }
 
 /// Returns the call whose handler is being polled, if any.
+#[inline]
 pub(crate) fn current() -> Option<Arc<dyn ParentCall>> {
     // The thread-local may already be destroyed during thread exit.
     CURRENT.try_with(|it| it.borrow().clone()).ok().flatten()
@@ -79,6 +80,7 @@ pin_project! {
 
 impl<F> Scoped<F> {
     /// Wraps `future` so that it is polled in `span`, with `parent` as the parent call.
+    #[inline]
     pub(crate) fn new(parent: Arc<dyn ParentCall>, span: Span, future: F) -> Self {
         Self {
             parent: Some(parent),
@@ -99,7 +101,7 @@ impl<F> Scoped<F> {
 impl<F: Future> Future for Scoped<F> {
     type Output = F::Output;
 
-    #[inline]
+    #[inline(always)]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let this = self.project();
         let _scope = ThreadScope::enter(&CURRENT, this.parent);

@@ -7,7 +7,7 @@ use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Code;
 
-use crate::client::options::Retry;
+use crate::client::options::{Retry, RetryCodes};
 use crate::util::Mutex;
 
 /// Tracker of one node's unfinished requests. Each request holds a token until it ends, however it ends.
@@ -30,23 +30,21 @@ pub(crate) struct Drain {
 #[derive(Clone, Debug)]
 pub(crate) struct DrainToken {
     token: Arc<Mutex<Option<TaskTrackerToken>>>,
-    retry: Option<Retry>,
+    /// The errors after which the call may make another attempt.
+    retried: RetryCodes,
 }
 
 impl DrainToken {
     /// Sets the policy under which the call may follow a failed attempt with another.
     pub(crate) fn with_retry(self, retry: Option<Retry>) -> Self {
-        Self { retry, ..self }
+        let retried = retry.map(|it| it.codes).unwrap_or_default();
+        Self { retried, ..self }
     }
 
     /// Releases the token after an answer, unless that is an `error` which may be retried. A shutdown then need not wait
     /// until the call is polled.
     pub(crate) fn record_answer(&self, error: Option<Code>) {
-        if !self
-            .retry
-            .zip(error)
-            .is_some_and(|(retry, code)| retry.applies_to(code))
-        {
+        if !error.is_some_and(|code| self.retried.contains(code)) {
             self.release();
         }
     }
@@ -91,7 +89,7 @@ impl Drain {
     pub(crate) fn track_call(&self) -> DrainToken {
         DrainToken {
             token: Arc::new(Mutex::new(Some(self.calls.token()))),
-            retry: None,
+            retried: RetryCodes::default(),
         }
     }
 

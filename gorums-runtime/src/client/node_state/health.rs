@@ -107,6 +107,24 @@ pub(crate) struct Attempt {
     pub(crate) is_probe: bool,
 }
 
+/// The measured latency of a reply.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Latency {
+    pub(crate) duration: Duration,
+    /// Whether it also updates the node's average and the time of its last reply. Of replies that arrive together, only the
+    /// first does.
+    pub(crate) is_sample: bool,
+}
+
+impl Latency {
+    pub(crate) fn sample(duration: Duration) -> Self {
+        Self {
+            duration,
+            is_sample: true,
+        }
+    }
+}
+
 /// The scrutiny that a reply has passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scrutiny {
@@ -129,7 +147,7 @@ pub struct LastError {
 }
 
 impl Health {
-    /// Creates an empty record. Every sample is also recorded in `meter`.
+    /// Creates an empty record. Every latency is also recorded in `meter`.
     pub(crate) fn new(meter: NodeMeter, retry_budget: Option<TokenBucket>) -> Self {
         Self {
             latency: AtomicU64::new(UNMEASURED),
@@ -146,12 +164,12 @@ impl Health {
         }
     }
 
-    /// Records a reply, with its latency if that was sampled.
+    /// Records a reply, with its latency if that was measured.
     #[inline]
     pub(crate) fn record_reply(
         &self,
         attempt: Attempt,
-        latency: Option<Duration>,
+        latency: Option<Latency>,
         scrutiny: Scrutiny,
     ) {
         let method = attempt.method;
@@ -160,20 +178,23 @@ impl Health {
             && !method.streams_requests()
             && !method.streams_replies()
         {
-            self.add_to_average(latency);
+            self.meter.reply(latency.duration);
+            if latency.is_sample {
+                self.add_to_average(latency.duration);
+            }
         }
         self.record_answer(attempt, latency, scrutiny);
     }
 
     /// Records that the node responded, with a reply or with an error of its own.
     #[inline]
-    fn record_answer(&self, attempt: Attempt, latency: Option<Duration>, scrutiny: Scrutiny) {
-        if let Some(latency) = latency {
-            let at = self.offset(attempt.sent_at + latency);
+    fn record_answer(&self, attempt: Attempt, latency: Option<Latency>, scrutiny: Scrutiny) {
+        if let Some(latency) = latency.filter(|it| it.is_sample) {
+            let at = self.offset(attempt.sent_at + latency.duration);
             self.replied_at.fetch_max(at, Ordering::Relaxed);
         }
         if self.has_details.load(Ordering::Relaxed) {
-            let latency = latency.unwrap_or_else(|| attempt.sent_at.elapsed());
+            let latency = latency.map_or_else(|| attempt.sent_at.elapsed(), |it| it.duration);
             self.update(|details| {
                 details.demotion.end(scrutiny);
                 if let Some(method) = details.find(attempt.method) {
@@ -184,7 +205,6 @@ impl Health {
     }
 
     fn add_to_average(&self, latency: Duration) {
-        self.meter.reply(latency);
         let sample = nanoseconds(latency);
         let average = |before| {
             Some(match before {
@@ -226,7 +246,7 @@ impl Health {
             _ if !may_be_handled(status) => self.demote(Some(attempt.method)),
             _ => {
                 let latency = attempt.sent_at.elapsed();
-                self.record_answer(attempt, Some(latency), Scrutiny::Refusal);
+                self.record_answer(attempt, Some(Latency::sample(latency)), Scrutiny::Refusal);
             }
         }
     }
@@ -360,7 +380,7 @@ impl Health {
 
     /// Returns `true` if metrics or tracing need every reply's latency. Otherwise one sample per
     /// batch is enough.
-    pub(crate) fn samples_every_reply(&self) -> bool {
+    pub(crate) fn measures_every_reply(&self) -> bool {
         self.meter.is_on() || telemetry::reply_events_enabled()
     }
 

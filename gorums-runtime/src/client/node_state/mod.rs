@@ -15,12 +15,11 @@ pub(crate) use drain::DrainToken;
 pub(crate) use error::{Listed, Reports};
 pub use error::{NodeError, NodeErrors};
 pub use health::LastError;
-pub(crate) use health::{Attempt, Health, Scrutiny, Standing};
+pub(crate) use health::{Attempt, Health, Latency, Scrutiny, Standing};
 
 use std::error::Error;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::{Code, Status};
@@ -90,16 +89,16 @@ impl NodeInfo {
         *self.address.write() = Arc::new(address);
     }
 
-    /// Records a reply, with its latency if that was sampled.
+    /// Records a reply, with its latency if that was measured.
     #[inline]
     pub(crate) fn record_reply(
         &self,
         attempt: Attempt,
-        latency: Option<Duration>,
+        latency: Option<Latency>,
         scrutiny: Scrutiny,
     ) {
         self.health.record_reply(attempt, latency, scrutiny);
-        let latency = || latency.unwrap_or_else(|| attempt.sent_at.elapsed());
+        let latency = || latency.map_or_else(|| attempt.sent_at.elapsed(), |it| it.duration);
         telemetry::replied(|| self.address(), latency);
     }
 

@@ -1,5 +1,6 @@
 //! Options and limits for sending and receiving messages.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::HeaderMap;
@@ -8,7 +9,7 @@ use tonic::codec::CompressionEncoding;
 use super::interceptor::ClientInterceptors;
 use crate::client::admission::Admission;
 use crate::observe::metrics::ClientMeter;
-use crate::rpc::{MessageSize, Side};
+use crate::rpc::{MessageSize, Side, SpareTimers};
 use crate::util::{TokenBucket, debug_fields, metadata_keys};
 use crate::wire::{Capacity, Support};
 
@@ -37,6 +38,7 @@ pub(crate) struct MessageOptions {
     pub(crate) admission: Option<Admission>,
     /// The template of each node's retry budget. `None` if retries are unlimited.
     pub(crate) retry_budget: Option<TokenBucket>,
+    pub(crate) spare_timers: Arc<SpareTimers>,
 }
 
 impl MessageOptions {
@@ -61,6 +63,7 @@ impl MessageOptions {
             meter: ClientMeter::default(),
             admission: None,
             retry_budget: None,
+            spare_timers: Arc::default(),
         }
     }
 }

@@ -15,5 +15,6 @@ pub(crate) use extras::{GraceLength, Verifier};
 pub use interceptor::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 pub(crate) use message::{BufferedReplies, DEFAULT_REPLY_LIMIT, MessageOptions};
 pub use retry::Retry;
+pub(crate) use retry::RetryCodes;
 pub(crate) use setters::option_methods;
 pub(crate) use stragglers::StragglerPolicy;

@@ -31,8 +31,17 @@ use crate::net::dial::Backoff;
 pub struct Retry {
     pub(crate) max_attempts: u32,
     pub(crate) backoff: Backoff,
-    /// A bit set of the retryable codes.
-    codes: u32,
+    pub(crate) codes: RetryCodes,
+}
+
+/// A bit set of the status codes that cause a retry.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RetryCodes(u32);
+
+impl RetryCodes {
+    pub(crate) fn contains(self, code: Code) -> bool {
+        self.0 & bit(code) != 0
+    }
 }
 
 impl Retry {
@@ -42,7 +51,7 @@ impl Retry {
         Self {
             max_attempts,
             backoff: Backoff::default(),
-            codes: bit(Code::Unavailable),
+            codes: RetryCodes(bit(Code::Unavailable)),
         }
     }
 
@@ -53,12 +62,8 @@ impl Retry {
 
     /// Replaces the status codes that cause a retry.
     pub fn on(self, codes: impl IntoIterator<Item = Code>) -> Self {
-        let codes = codes.into_iter().fold(0, |set, code| set | bit(code));
+        let codes = RetryCodes(codes.into_iter().fold(0, |set, code| set | bit(code)));
         Self { codes, ..self }
-    }
-
-    pub(crate) fn applies_to(&self, code: Code) -> bool {
-        self.codes & bit(code) != 0
     }
 }
 

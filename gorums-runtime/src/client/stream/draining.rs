@@ -58,7 +58,7 @@ impl DrainingStream {
 /// Encodes the control message that follows the last request of a stream.
 pub(super) fn last_request_marker() -> Option<GrpcFrame> {
     let header = MessageHeader {
-        entry: Some((FOLLOWS, "")),
+        entry: Some((FOLLOWS, b"")),
         ..MessageHeader::default()
     };
     // Encoding fails only for oversized messages.

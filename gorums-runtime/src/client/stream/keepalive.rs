@@ -75,7 +75,7 @@ impl KeepaliveSender {
         }
         let received = is_due.then(|| received.to_string())?;
         let header = MessageHeader {
-            entry: Some((KEEP_ALIVE, &received)),
+            entry: Some((KEEP_ALIVE, received.as_bytes())),
             ..MessageHeader::default()
         };
         // Encoding fails only for oversized messages.

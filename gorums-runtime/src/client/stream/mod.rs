@@ -1,6 +1,7 @@
 //! The client's end of a node stream.
 
 mod call_ids;
+mod call_map;
 mod draining;
 mod driver;
 mod fallback;
@@ -100,8 +101,8 @@ impl NodeStream {
     }
 
     /// Delivers a reply that arrived on the reverse stream.
-    pub(crate) fn deliver(&self, reply: StreamMessage<'_>) {
-        if let Some(grant) = Grant::decode(&reply) {
+    pub(crate) fn deliver(&self, reply: &StreamMessage<'_>) {
+        if let Some(grant) = Grant::decode(reply) {
             let mut state = self.0.state.lock();
             let stream = state.queue().stream();
             return state.grant(stream, grant);
@@ -110,11 +111,12 @@ impl NodeStream {
         let arrival = Arrival {
             opened: self.0.state.lock().queue().opened().unwrap_or(at),
             at,
-            is_measured: true,
+            is_first: true,
+            measures_each: false,
             server: None,
         };
         let mut woken = Vec::new();
-        self.0.deliver(&reply, &arrival, &mut woken);
+        self.0.deliver(reply, &arrival, &mut woken);
         woken.into_iter().for_each(Waker::wake);
     }
 
@@ -145,15 +147,12 @@ impl NodeStream {
     /// # Errors
     ///
     /// Fails if the queue is full, or during the back-off after a failure to open the stream.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn send(&self, frame: &GrpcFrame, origin: Origin) -> Result<(), Status> {
-        self.route(|driver| {
-            driver.failures.check()?;
-            let sent = driver.state.send(frame, origin);
-            let needs_open = sent.map_err(|_| queue_full())?;
-            driver.open_if(needs_open);
-            Ok(())
-        })
+        match &self.0.fallback {
+            None => send(&self.0, frame, origin),
+            Some(_) => self.route(|driver| send(driver, frame, origin)),
+        }
     }
 
     /// Enqueues a message, or parks it until the queue has capacity. Returns `true` if it was
@@ -296,6 +295,14 @@ impl NodeStream {
     pub(crate) fn cancel(&self, number: CallNumber) -> bool {
         self.drivers().any(|driver| driver.cancel(number))
     }
+}
+
+/// Enqueues a message on the stream of `driver`. See [`NodeStream::send`].
+fn send(driver: &Arc<Driver>, frame: &GrpcFrame, origin: Origin) -> Result<(), Status> {
+    driver.failures.check()?;
+    let sent = driver.state.send(frame, origin);
+    driver.open_if(sent.map_err(|_| queue_full())?);
+    Ok(())
 }
 
 #[cold]

@@ -99,6 +99,6 @@ pub(crate) use event::{
     peer_connected, peer_lost, replied, reply_events_enabled, same_server, several_servers,
     shutdown_incomplete, unresolved,
 };
-pub(crate) use span::{CallSpan, handler_failed, handler_span};
+pub(crate) use span::{CallSpan, EnteredCallSpan, handler_failed, handler_span};
 
 const TARGET: &str = "gorums_runtime";

@@ -246,8 +246,8 @@ impl ReplyEncoder {
     }
 
     /// Encodes `reply` into `frame` and checks its size.
-    #[inline]
-    pub(crate) fn reply(self, reply: &impl Message, frame: &mut GrpcFrame) -> Result<(), Status> {
+    #[inline(always)]
+    pub(crate) fn reply(&self, reply: &impl Message, frame: &mut GrpcFrame) -> Result<(), Status> {
         self.head().write(reply, frame)?;
         if frame.as_slice().len() > self.max_message_size.max_bytes() {
             self.max_message_size.check("reply", reply.encoded_len())?;
@@ -290,7 +290,7 @@ impl ReplyEncoder {
     fn last(self) -> MessageHeader<'static> {
         let ends = self.extended && self.method.streams_replies();
         MessageHeader {
-            entry: ends.then_some((END, "")),
+            entry: ends.then_some((END, b"")),
             ..self.head()
         }
     }

@@ -47,9 +47,8 @@ fn code<T>(outcome: &Result<T, Status>) -> Code {
 }
 
 impl<F> Timed<F> {
-    #[inline]
-    pub(super) fn new(handler: Scoped<F>) -> Self {
-        let began = handler.timer().and_then(|timer| timer.began());
+    #[inline(always)]
+    pub(super) fn new(handler: Scoped<F>, began: Option<Began>) -> Self {
         Self {
             handler,
             state: State::Idle(began),
@@ -60,7 +59,7 @@ impl<F> Timed<F> {
 impl<T, F: Future<Output = Result<T, Status>>> Future for Timed<F> {
     type Output = F::Output;
 
-    #[inline]
+    #[inline(always)]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let mut this = self.project();
         let State::Idle(began) = *this.state else {

@@ -242,7 +242,7 @@ pub(crate) struct ConnectedClient {
 
 impl ConnectedClient {
     /// Delivers the client's reply to the server's pending call.
-    pub(crate) fn deliver(&self, reply: StreamMessage<'_>) {
+    pub(crate) fn deliver(&self, reply: &StreamMessage<'_>) {
         self.node.stream().deliver(reply);
     }
 }

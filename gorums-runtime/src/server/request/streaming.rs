@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use http::{HeaderMap, HeaderValue, StatusCode, Version};
 use http_body::{Body as _, Frame};
-use tokio::time::{Instant, Sleep, sleep};
+use tokio::time::{Sleep, sleep};
 use tonic::body::Body;
 use tonic::codec::CompressionEncoding;
 use tonic::{Status, Streaming};
@@ -21,7 +21,7 @@ use super::assembler::{Assembler, encoding_of};
 use super::decode::RequestDecoder;
 use super::memory::CallMemory;
 use crate::rpc::status::is_transport_error;
-use crate::rpc::{Deadline, DeadlineTimer, GRPC_TIMEOUT, MessageSize, Method};
+use crate::rpc::{Deadline, DeadlineTimer, MessageSize, Method};
 use crate::server::limits::{QuotaGuard, StreamLimits};
 use crate::util::{ByteBudget, Mutex, Reservation, debug_fields};
 
@@ -64,9 +64,7 @@ impl RequestStream {
         max_message_size: MessageSize,
     ) -> Self {
         let encoding = request.headers().get("grpc-encoding");
-        let timeout = request.headers().get(GRPC_TIMEOUT);
-        let timeout = timeout.and_then(|timeout| timeout.to_str().ok());
-        let deadline = Deadline::received(Instant::now(), timeout);
+        let deadline = Deadline::received(request.headers());
         let assembler = memory.map(|it| Assembler::new(it, request.headers(), max_message_size));
         Self {
             encoding: encoding.and_then(encoding_of),

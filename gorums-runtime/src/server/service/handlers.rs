@@ -228,6 +228,7 @@ where
 }
 
 /// Calls `function` on the call's replica. `outcome` converts its output to the call's result.
+#[inline(always)]
 fn handle<T, A, O, R>(
     replicas: Replicas<T>,
     context: Context,
@@ -241,8 +242,7 @@ where
     O: 'static,
     R: 'static,
 {
-    let call = context.clone();
-    call.serve(async move {
+    context.serve(|context| async move {
         let replica = replicas.of(&context)?;
         let output = function.call(&*replica, &context, arguments).await;
         context.record_return();
@@ -251,8 +251,12 @@ where
 }
 
 /// Logs the error, if `outcome` is one.
+#[inline]
 fn log_failure<R>(outcome: Result<R, Status>) -> Result<R, Status> {
-    outcome.inspect_err(handler_failed)
+    if let Err(status) = &outcome {
+        handler_failed(status);
+    }
+    outcome
 }
 
 debug_fields!([T] Handlers<T>, |it| (it.plain.keys()));

@@ -37,7 +37,7 @@ impl KeepAlive {
     /// Starts the timer. `interval` must not exceed one hour.
     pub(super) fn new(interval: Duration) -> Result<Self, Status> {
         let head = MessageHeader {
-            entry: Some((KEEP_ALIVE, "")),
+            entry: Some((KEEP_ALIVE, b"")),
             ..MessageHeader::default()
         };
         Ok(Self {

@@ -13,6 +13,7 @@ mod overload;
 mod proxied;
 mod released;
 mod response_body;
+mod run_budget;
 mod scheduler;
 mod service;
 mod session;

@@ -5,7 +5,6 @@ use tonic::Status;
 
 use super::backlog::Request;
 use super::dispatch::Methods;
-use crate::rpc::{GRPC_TIMEOUT, parse_grpc_timeout};
 use crate::server::overload::{OverloadRule, Turn, Waiter};
 use crate::wire::CallNumber;
 
@@ -42,7 +41,7 @@ fn waiter(request: &Request) -> Option<Waiter> {
     if one_way.is_some() || request.method == Methods::UNKNOWN {
         return None;
     }
-    let timeout = parse_grpc_timeout(request.entries.iter().value_of(GRPC_TIMEOUT)?)?;
+    let timeout = request.entries.iter().timeout()?;
     Some(Waiter {
         queued_at: deadline.checked_sub(timeout)?,
         deadline,

@@ -77,7 +77,7 @@ impl Proxied {
     pub(super) fn poll_notice(&mut self, cx: &mut Context<'_>) -> Option<Bytes> {
         self.goaway.take_if(|it| it.poll_unpin(cx).is_ready())?;
         let header = MessageHeader {
-            entry: Some((GOAWAY, "")),
+            entry: Some((GOAWAY, b"")),
             ..MessageHeader::default()
         };
         // Encoding fails only for oversized messages.
@@ -169,7 +169,7 @@ mod tests {
         ] {
             let claimed = claimed.to_string();
             let header = MessageHeader {
-                entry: Some((KEEP_ALIVE, &claimed)),
+                entry: Some((KEEP_ALIVE, claimed.as_bytes())),
                 ..MessageHeader::default()
             };
             let frame = header.encode_empty().expect("it is small");

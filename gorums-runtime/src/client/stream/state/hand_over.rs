@@ -38,7 +38,7 @@ impl StreamState {
         let mut unsent = Vec::new();
         for (frame, number, notifier) in self.queue.take_unsent(next) {
             let mut kind = Kind::Queued;
-            let origin = match (notifier, self.requests.remove(&number)) {
+            let origin = match (notifier, self.requests.remove(number)) {
                 (Some(notifier), _) => Origin::OneWay(number, notifier),
                 (None, Some(request)) => {
                     if let Some(&(deadline, decided_at)) = times.get(&number) {

@@ -1,4 +1,5 @@
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
 use fastrand::Rng;
@@ -49,7 +50,8 @@ fn arrival() -> Arrival {
     Arrival {
         opened: at,
         at,
-        is_measured: true,
+        is_first: true,
+        measures_each: false,
         server: None,
     }
 }
@@ -105,7 +107,9 @@ fn numbers(bytes: Bytes) -> Vec<i64> {
     let mut deframer = Deframer::new(usize::MAX);
     deframer.push(bytes);
     let mut numbers = Vec::new();
-    while let Ok(Some(Received::Message(message))) = deframer.next() {
+    while let Ok(Some(raw)) = deframer.next()
+        && let Received::Message(message) = raw.decode()
+    {
         let number = message.number() as i64;
         numbers.push(if message.has(CANCEL) { -number } else { number });
     }
@@ -119,7 +123,7 @@ fn answer(state: &mut StreamState, number: CallNumber, method: &[u8], kind: &str
         number: number.get(),
         method: Some(MethodName::Received(method)),
         status: (kind == "fail").then_some(&status),
-        entry: (kind == "end").then_some((END, "")),
+        entry: (kind == "end").then_some((END, b"")),
         ..MessageHeader::default()
     };
     let frame = head.encode(&"a reply".to_string()).expect("it is small");

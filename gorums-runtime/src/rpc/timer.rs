@@ -1,0 +1,196 @@
+//! The timers of deadlines, and their reuse.
+
+use std::pin::{Pin, pin};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll, Waker};
+
+use tokio::runtime::{Handle, Id};
+use tokio::task::unconstrained;
+use tokio::time::{Instant, Sleep, sleep_until};
+
+use crate::util::Mutex;
+
+/// The number of lists in a [`SpareTimers`]. Further threads share them.
+const SHARDS: usize = 8;
+
+const MAX_SPARE_TIMERS_PER_SHARD: usize = 16;
+
+/// A future that completes at a deadline.
+///
+/// Repeated polls from one task are cheap, because only the first registers the timer.
+#[derive(Debug)]
+pub(crate) enum DeadlineTimer {
+    Never,
+    At(Instant),
+    Set(Timer),
+}
+
+#[derive(Debug)]
+pub(crate) struct Timer {
+    sleep: Pin<Box<Sleep>>,
+    /// The runtime that drives `sleep`.
+    runtime: Option<Id>,
+    /// The waker registered with `sleep`.
+    task: Option<Waker>,
+}
+
+impl Timer {
+    fn new(at: Instant) -> Self {
+        Self {
+            sleep: Box::pin(sleep_until(at)),
+            runtime: current_runtime(),
+            task: None,
+        }
+    }
+
+    #[inline]
+    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if let Some(task) = &self.task
+            && task.will_wake(cx.waker())
+            && !self.sleep.is_elapsed()
+        {
+            return Poll::Pending;
+        }
+        self.register(cx)
+    }
+
+    fn register(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if self.task.is_some() {
+            let current = current_runtime();
+            if current.is_some() && current != self.runtime {
+                // Polling the old timer would panic if its runtime has shut down.
+                *self = Self::new(self.sleep.deadline());
+            }
+        }
+        // Register the timer even if the task has exhausted its cooperative budget.
+        let outcome = pin!(unconstrained(self.sleep.as_mut())).poll(cx);
+        self.task = Some(cx.waker().clone());
+        outcome
+    }
+}
+
+fn current_runtime() -> Option<Id> {
+    Handle::try_current().ok().map(|runtime| runtime.id())
+}
+
+impl Future for DeadlineTimer {
+    type Output = ();
+
+    #[inline]
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        if let Self::At(at) = *self {
+            *self = Self::Set(Timer::new(at));
+        }
+        match &mut *self {
+            Self::Set(timer) => timer.poll(cx),
+            _ => Poll::Pending,
+        }
+    }
+}
+
+/// The timers of a manager's ended calls, for its next calls.
+///
+/// tokio takes a lock of the whole runtime to start or cancel a timer, but not to postpone one. A spare timer therefore keeps
+/// running. If no call takes it before its deadline, it wakes its last task in vain.
+#[derive(Debug, Default)]
+pub(crate) struct SpareTimers([Shard; SHARDS]);
+
+/// Aligned so that threads do not share a cache line.
+#[derive(Debug, Default)]
+#[repr(align(128))]
+struct Shard(Mutex<Vec<Timer>>);
+
+impl SpareTimers {
+    /// Gives `timer` a spare one of the current runtime, unless it is already running. The caller must poll it next.
+    pub(crate) fn lend(&self, timer: &mut DeadlineTimer) {
+        let DeadlineTimer::At(at) = *timer else {
+            return;
+        };
+        let spare = self.shard().lock().pop();
+        if let Some(mut spare) = spare.filter(|it| it.runtime == current_runtime()) {
+            spare.sleep.as_mut().reset(at);
+            *timer = DeadlineTimer::Set(spare);
+        }
+    }
+
+    /// Keeps the timer of a call that has ended.
+    pub(crate) fn keep(&self, timer: DeadlineTimer) {
+        if let DeadlineTimer::Set(mut timer) = timer {
+            // The timer may fire before it is lent, and would then have no waker.
+            timer.task = None;
+            // A timer that does not fit is dropped after the lock, because its waker may own other calls.
+            let mut spares = self.shard().lock();
+            if spares.len() < MAX_SPARE_TIMERS_PER_SHARD {
+                spares.push(timer);
+            }
+        }
+    }
+
+    fn shard(&self) -> &Mutex<Vec<Timer>> {
+        static THREADS: AtomicUsize = AtomicUsize::new(0);
+        thread_local! {
+            static INDEX: usize = THREADS.fetch_add(1, Ordering::Relaxed) % SHARDS;
+        }
+        &self.0[INDEX.with(|index| *index)].0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use futures::FutureExt;
+    use tokio::runtime::Builder;
+    use tokio::time::{sleep, timeout};
+
+    use super::*;
+
+    /// Starts a timer in another task than the one that will reuse it.
+    async fn add_spare(spares: &SpareTimers, after: Duration) {
+        let mut timer = DeadlineTimer::At(Instant::now() + after);
+        let _ = (&mut timer).now_or_never();
+        spares.keep(timer);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn reused_timer_fires_at_its_own_deadline() {
+        let (spares, mut rng) = (SpareTimers::default(), fastrand::Rng::with_seed(1));
+        let mut time = || Duration::from_millis(rng.u64(..100));
+        for _ in 0..500 {
+            // The spare timer is earlier or later, may have fired, and may have last woken this task.
+            if time() < time() {
+                add_spare(&spares, time()).await;
+            }
+            sleep(time()).await;
+            let deadline = Instant::now() + time();
+            let mut timer = DeadlineTimer::At(deadline);
+            spares.lend(&mut timer);
+            let patience = time();
+            let limit = Instant::now() + patience;
+            let _ = timeout(patience, &mut timer).await;
+            assert_eq!(Instant::now(), deadline.min(limit));
+            spares.keep(timer);
+        }
+        assert!(spares.shard().lock().len() <= MAX_SPARE_TIMERS_PER_SHARD);
+    }
+
+    #[test]
+    fn timer_of_another_runtime_is_not_reused() {
+        let runtime = || {
+            Builder::new_current_thread()
+                .enable_time()
+                .start_paused(true)
+                .build()
+                .expect("a runtime")
+        };
+        let (spares, second) = (SpareTimers::default(), Duration::from_secs(1));
+        runtime().block_on(add_spare(&spares, second));
+        runtime().block_on(async {
+            let deadline = Instant::now() + second;
+            let mut timer = DeadlineTimer::At(deadline);
+            spares.lend(&mut timer);
+            timer.await;
+            assert_eq!(Instant::now(), deadline);
+        });
+    }
+}

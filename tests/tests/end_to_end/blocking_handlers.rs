@@ -1,0 +1,98 @@
+//! Handlers that keep their thread busy do not hold back earlier replies or cancellations.
+//!
+//! The clock is real, because a paused one does not advance during a handler. No assertion depends on it.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use gorums_runtime::testing::{self, Replicas};
+use gorums_runtime::{Context, Replies};
+use tests::golden::no_package::pinger_gorums::{
+    PingerConfiguration, PingerNode, PingerQuorumSpec, PingerReplica, PingerReplicaServer,
+};
+use tests::golden::no_package::{Ping, Pong, Total};
+use tonic::Status;
+
+/// Longer than a session's run.
+const WORK: Duration = Duration::from_millis(2);
+
+/// The steps after which `Ping` stops waiting for its cancellation.
+const MAX_STEPS: u64 = 1000;
+
+struct Worker {
+    steps: Arc<AtomicU64>,
+    /// The number of steps that take no time.
+    quick_steps: u64,
+}
+
+impl Worker {
+    fn step(&self) -> u64 {
+        let count = self.steps.fetch_add(1, Ordering::Relaxed) + 1;
+        if count > self.quick_steps {
+            std::thread::sleep(WORK);
+        }
+        count
+    }
+}
+
+impl PingerReplica for Worker {
+    async fn ping(&self, ctx: &Context, _: Ping) -> Result<Pong, Status> {
+        while self.step() < MAX_STEPS && !ctx.is_cancelled() {
+            tokio::task::yield_now().await;
+        }
+        Ok(Pong::default())
+    }
+
+    async fn ping_one(&self, _: &Context, _: Ping) -> Result<Pong, Status> {
+        Ok(Pong { count: self.step() })
+    }
+}
+
+struct Never;
+
+impl PingerQuorumSpec for Never {
+    fn ping_qf(&self, _: &mut Replies<Pong>) -> Option<Total> {
+        None
+    }
+}
+
+async fn worker(quick_steps: u64) -> (Replicas, PingerNode, Arc<AtomicU64>) {
+    let steps = Arc::new(AtomicU64::new(0));
+    let replicas = testing::replicas(1, |_| {
+        let steps = Arc::clone(&steps);
+        PingerReplicaServer::new(Worker { steps, quick_steps })
+    });
+    let replicas = replicas.await.expect("a replica");
+    let pinger = PingerConfiguration::new(replicas.configuration());
+    let node = pinger.nodes().next().expect("a node");
+    (replicas, node, steps)
+}
+
+#[tokio::test]
+async fn reply_does_not_wait_for_many_slow_handlers() {
+    for quick_steps in [0, 1, 10] {
+        let (_replicas, node, steps) = worker(quick_steps).await;
+        let sent: Vec<_> = (0..50).map(|_| node.ping_one(Ping {}).send()).collect();
+        for reply in sent {
+            let own = reply.await.expect("a reply").count;
+            let later = steps
+                .load(Ordering::Relaxed)
+                .saturating_sub(own.max(quick_steps));
+            assert!(later <= 8, "reply {own} waited for {later} slow handlers");
+        }
+    }
+}
+
+#[tokio::test]
+async fn handler_whose_every_poll_is_slow_is_cancelled() {
+    let (replicas, node, steps) = worker(0).await;
+    let pinger = PingerConfiguration::new(replicas.configuration());
+    let call = pinger.with_spec(Never).ping(Ping {}).start();
+    while steps.load(Ordering::Relaxed) == 0 {
+        tokio::task::yield_now().await;
+    }
+    drop(call);
+    let after = node.ping_one(Ping {}).await.expect("a reply").count;
+    assert!(after < MAX_STEPS, "the handler ran to its end");
+}
