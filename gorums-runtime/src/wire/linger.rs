@@ -1,0 +1,112 @@
+//! Decides how long a stream's writer waits for further messages.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// The number of consecutive batches of one message after which there is probably only one caller.
+const SINGLE_BATCHES: u8 = 4;
+
+const MAX_YIELDS: u8 = 4;
+
+/// The time after which the writer does not yield again. A yield takes long if other tasks keep the thread busy.
+const MAX_DURATION: Duration = Duration::from_micros(100);
+
+/// The policy by which a writer yields before it takes a batch, so that concurrent callers can add to that batch.
+///
+/// A write costs both ends as much as ten small calls. Without a yield, the message that wakes the writer would be sent alone.
+/// tokio's `yield_now` defers the task until its worker is idle, but callers on other workers may still be sending then.
+#[derive(Debug, Default)]
+pub(super) struct Linger {
+    /// The number of further batches before which the writer yields.
+    batches: u8,
+    state: State,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+enum State {
+    /// The queue has been empty since the last batch.
+    #[default]
+    Idle,
+    Yielding {
+        since: Instant,
+        yields: u8,
+        /// The length of the queue at the last yield.
+        messages: usize,
+    },
+    /// The writer takes batches until the queue is empty.
+    Writing,
+}
+
+impl Linger {
+    /// Records that the writer has found nothing to send.
+    #[inline]
+    pub(super) fn reset(&mut self) {
+        self.state = State::Idle;
+    }
+
+    /// Returns whether the writer should yield instead of taking a batch from a queue of `queued` messages.
+    #[inline]
+    pub(super) fn should_yield(&mut self, queued: usize) -> bool {
+        let yielding = |since, yields| State::Yielding {
+            since,
+            yields,
+            messages: queued,
+        };
+        self.state = match self.state {
+            State::Idle if self.batches > 0 => yielding(Instant::now(), 1),
+            State::Yielding {
+                since,
+                yields,
+                messages,
+            } if queued > messages && yields < MAX_YIELDS && since.elapsed() < MAX_DURATION => {
+                yielding(since, yields + 1)
+            }
+            _ => State::Writing,
+        };
+        matches!(self.state, State::Yielding { .. })
+    }
+
+    /// Records that the writer takes a batch from a queue of `queued` messages.
+    #[inline]
+    pub(super) fn record_batch(&mut self, queued: usize) {
+        self.batches = match queued {
+            0 | 1 => self.batches.saturating_sub(1),
+            _ => SINGLE_BATCHES,
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Wakes the writer, which sees these queue lengths in turn. Returns how often it yields before its batch.
+    fn yields(linger: &mut Linger, lengths: &[usize]) -> usize {
+        linger.reset();
+        let yields = lengths.iter().position(|it| !linger.should_yield(*it));
+        let yields = yields.expect("the writer takes a batch");
+        linger.record_batch(lengths[yields]);
+        yields
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn writer_yields_while_the_queue_grows_but_not_for_a_single_caller() {
+        let mut linger = Linger::default();
+        assert_eq!(yields(&mut linger, &[2]), 0);
+        assert_eq!(yields(&mut linger, &[1, 5, 5]), 2);
+        assert_eq!(yields(&mut linger, &[1, 2, 3, 4, 5, 6]), 4);
+        assert!(!linger.should_yield(9), "the queue has not been empty");
+        let alone = [(); 6].map(|()| yields(&mut linger, &[1, 1]));
+        assert_eq!(alone, [1, 1, 1, 1, 0, 0]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn writer_does_not_yield_again_after_a_long_yield() {
+        let mut linger = Linger::default();
+        linger.record_batch(2);
+        assert!(linger.should_yield(1));
+        tokio::time::advance(MAX_DURATION).await;
+        assert!(!linger.should_yield(2));
+    }
+}
