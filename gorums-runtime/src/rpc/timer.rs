@@ -91,7 +91,7 @@ impl Future for DeadlineTimer {
 /// The timers of a manager's ended calls, for its next calls.
 ///
 /// tokio takes a lock of the whole runtime to start or cancel a timer, but not to postpone one. A spare timer therefore keeps
-/// running. If no call takes it before its deadline, it wakes its last task in vain.
+/// running. If no call takes it before its deadline, it wakes its last task in vain, and holds that task's waker until then.
 #[derive(Debug, Default)]
 pub(crate) struct SpareTimers([Shard; SHARDS]);
 
@@ -113,9 +113,11 @@ impl SpareTimers {
         }
     }
 
-    /// Keeps the timer of a call that has ended.
-    pub(crate) fn keep(&self, timer: DeadlineTimer) {
-        if let DeadlineTimer::Set(mut timer) = timer {
+    /// Keeps the timer of a call that has ended, if it belongs to the manager's `runtime`. It would keep any other alive.
+    pub(crate) fn keep(&self, timer: DeadlineTimer, runtime: &Handle) {
+        if let DeadlineTimer::Set(mut timer) = timer
+            && timer.runtime == Some(runtime.id())
+        {
             // The timer may fire before it is lent, and would then have no waker.
             timer.task = None;
             // A timer that does not fit is dropped after the lock, because its waker may own other calls.
@@ -149,7 +151,7 @@ mod tests {
     async fn add_spare(spares: &SpareTimers, after: Duration) {
         let mut timer = DeadlineTimer::At(Instant::now() + after);
         let _ = (&mut timer).now_or_never();
-        spares.keep(timer);
+        spares.keep(timer, &Handle::current());
     }
 
     #[tokio::test(start_paused = true)]
@@ -169,13 +171,13 @@ mod tests {
             let limit = Instant::now() + patience;
             let _ = timeout(patience, &mut timer).await;
             assert_eq!(Instant::now(), deadline.min(limit));
-            spares.keep(timer);
+            spares.keep(timer, &Handle::current());
         }
         assert!(spares.shard().lock().len() <= MAX_SPARE_TIMERS_PER_SHARD);
     }
 
     #[test]
-    fn timer_of_another_runtime_is_not_reused() {
+    fn timer_of_another_runtime_is_neither_lent_nor_kept() {
         let runtime = || {
             Builder::new_current_thread()
                 .enable_time()
@@ -184,13 +186,16 @@ mod tests {
                 .expect("a runtime")
         };
         let (spares, second) = (SpareTimers::default(), Duration::from_secs(1));
-        runtime().block_on(add_spare(&spares, second));
+        let own = runtime();
+        own.block_on(add_spare(&spares, second));
         runtime().block_on(async {
             let deadline = Instant::now() + second;
             let mut timer = DeadlineTimer::At(deadline);
             spares.lend(&mut timer);
-            timer.await;
+            (&mut timer).await;
             assert_eq!(Instant::now(), deadline);
+            spares.keep(timer, own.handle());
+            assert!(spares.shard().lock().is_empty());
         });
     }
 }

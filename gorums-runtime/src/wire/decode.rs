@@ -386,7 +386,10 @@ mod tests {
             let mut bytes = Vec::new();
             encoding::uint64::encode(1, &(rng.u64(..) >> rng.u32(..64)), &mut bytes);
             let mut text = || "t".repeat(rng.usize(..20_000) >> rng.u32(..16));
-            encoding::string::encode(2, &text(), &mut bytes);
+            // Control messages have no method.
+            if text().len() % 4 > 0 {
+                encoding::string::encode(2, &text(), &mut bytes);
+            }
             bytes.extend([entry(&text(), &text()), entry("grpc-timeout", "5S")].concat());
             encoding::string::encode(5, &text(), &mut bytes);
             match rng.u8(..3) {

@@ -7,10 +7,10 @@ use tokio::time::Instant;
 /// The number of consecutive batches of one message after which there is probably only one caller.
 const SINGLE_BATCHES: u8 = 4;
 
-const MAX_YIELDS: u8 = 4;
+const MAX_YIELDS: u8 = 2;
 
 /// The time after which the writer does not yield again. A yield takes long if other tasks keep the thread busy.
-const MAX_DURATION: Duration = Duration::from_micros(100);
+const MAX_DURATION: Duration = Duration::from_millis(1);
 
 /// The policy by which a writer yields before it takes a batch, so that concurrent callers can add to that batch.
 ///
@@ -55,13 +55,16 @@ impl Linger {
         };
         self.state = match self.state {
             State::Idle if self.batches > 0 => yielding(Instant::now(), 1),
+            State::Yielding { since, .. } if since.elapsed() >= MAX_DURATION => {
+                // On a busy thread, a single caller pays for only one yield.
+                self.batches = 0;
+                State::Writing
+            }
             State::Yielding {
                 since,
                 yields,
                 messages,
-            } if queued > messages && yields < MAX_YIELDS && since.elapsed() < MAX_DURATION => {
-                yielding(since, yields + 1)
-            }
+            } if queued > messages && yields < MAX_YIELDS => yielding(since, yields + 1),
             _ => State::Writing,
         };
         matches!(self.state, State::Yielding { .. })
@@ -94,8 +97,8 @@ mod tests {
     async fn writer_yields_while_the_queue_grows_but_not_for_a_single_caller() {
         let mut linger = Linger::default();
         assert_eq!(yields(&mut linger, &[2]), 0);
-        assert_eq!(yields(&mut linger, &[1, 5, 5]), 2);
-        assert_eq!(yields(&mut linger, &[1, 2, 3, 4, 5, 6]), 4);
+        assert_eq!(yields(&mut linger, &[5, 5]), 1);
+        assert_eq!(yields(&mut linger, &[1, 2, 3, 4]), 2);
         assert!(!linger.should_yield(9), "the queue has not been empty");
         let alone = [(); 6].map(|()| yields(&mut linger, &[1, 1]));
         assert_eq!(alone, [1, 1, 1, 1, 0, 0]);
@@ -108,5 +111,12 @@ mod tests {
         assert!(linger.should_yield(1));
         tokio::time::advance(MAX_DURATION).await;
         assert!(!linger.should_yield(2));
+        linger.record_batch(2);
+        linger.reset();
+        assert!(linger.should_yield(1));
+        tokio::time::advance(MAX_DURATION).await;
+        assert!(!linger.should_yield(1));
+        linger.record_batch(1);
+        assert_eq!(yields(&mut linger, &[1]), 0);
     }
 }

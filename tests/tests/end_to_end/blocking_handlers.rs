@@ -85,14 +85,21 @@ async fn reply_does_not_wait_for_many_slow_handlers() {
 }
 
 #[tokio::test]
-async fn handler_whose_every_poll_is_slow_is_cancelled() {
+async fn handler_with_slow_polls_is_cancelled_behind_other_requests() {
+    const QUEUED: usize = 200;
     let (replicas, node, steps) = worker(0).await;
     let pinger = PingerConfiguration::new(replicas.configuration());
     let call = pinger.with_spec(Never).ping(Ping {}).start();
     while steps.load(Ordering::Relaxed) == 0 {
         tokio::task::yield_now().await;
     }
+    let before = steps.load(Ordering::Relaxed);
+    let mut queued: Vec<_> = (0..QUEUED).map(|_| node.ping_one(Ping {}).send()).collect();
+    // A cancellation would overtake requests that are not sent yet.
+    while steps.load(Ordering::Relaxed) < before + 10 {
+        tokio::task::yield_now().await;
+    }
     drop(call);
-    let after = node.ping_one(Ping {}).await.expect("a reply").count;
-    assert!(after < MAX_STEPS, "the handler ran to its end");
+    let after = queued.remove(0).await.expect("a reply").count;
+    assert!(after - before < 40, "the handler took {after} steps");
 }

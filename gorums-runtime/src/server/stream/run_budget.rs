@@ -32,7 +32,7 @@ impl RunBudget {
         }
     }
 
-    /// Counts a handler of the method with this index.
+    /// Counts a handler that has left the dispatch slot. `method` is the index of its method.
     #[inline]
     pub(super) fn record_handler(&mut self, method: usize) {
         match &mut self.trusted {
@@ -45,12 +45,10 @@ impl RunBudget {
     }
 
     /// Counts a step. Returns `false` if the session must yield instead.
-    ///
-    /// The first step is always allowed, so that a handler whose every poll is slow cannot keep its cancellation unread.
     #[inline]
     pub(super) fn take_step(&mut self) -> bool {
         self.steps += 1;
-        let must_check = self.steps > 1 && std::mem::take(&mut self.is_check_due);
+        let must_check = std::mem::take(&mut self.is_check_due);
         self.steps <= MAX_STEPS && !(must_check && self.started_at.elapsed() >= MAX_DURATION)
     }
 }
