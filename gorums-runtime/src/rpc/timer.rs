@@ -128,6 +128,14 @@ impl SpareTimers {
         }
     }
 
+    /// Cancels all spare timers.
+    pub(crate) fn clear(&self) {
+        for Shard(spares) in &self.0 {
+            let spares = std::mem::take(&mut *spares.lock());
+            drop(spares);
+        }
+    }
+
     fn shard(&self) -> &Mutex<Vec<Timer>> {
         static THREADS: AtomicUsize = AtomicUsize::new(0);
         thread_local! {

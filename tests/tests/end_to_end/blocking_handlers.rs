@@ -14,11 +14,11 @@ use tests::golden::no_package::pinger_gorums::{
 use tests::golden::no_package::{Ping, Pong, Total};
 use tonic::Status;
 
-/// Longer than a session's run.
-const WORK: Duration = Duration::from_millis(2);
+/// Long enough that even a session's longest run has only a few handlers.
+const WORK: Duration = Duration::from_millis(10);
 
 /// The steps after which `Ping` stops waiting for its cancellation.
-const MAX_STEPS: u64 = 1000;
+const MAX_STEPS: u64 = 200;
 
 struct Worker {
     steps: Arc<AtomicU64>,
@@ -73,13 +73,13 @@ async fn worker(quick_steps: u64) -> (Replicas, PingerNode, Arc<AtomicU64>) {
 async fn reply_does_not_wait_for_many_slow_handlers() {
     for quick_steps in [0, 1, 10] {
         let (_replicas, node, steps) = worker(quick_steps).await;
-        let sent: Vec<_> = (0..50).map(|_| node.ping_one(Ping {}).send()).collect();
+        let sent: Vec<_> = (0..40).map(|_| node.ping_one(Ping {}).send()).collect();
         for reply in sent {
             let own = reply.await.expect("a reply").count;
             let later = steps
                 .load(Ordering::Relaxed)
                 .saturating_sub(own.max(quick_steps));
-            assert!(later <= 8, "reply {own} waited for {later} slow handlers");
+            assert!(later <= 15, "reply {own} waited for {later} slow handlers");
         }
     }
 }

@@ -1,8 +1,10 @@
 //! Deadline enforcement and propagation.
 
+use std::sync::Arc;
+use std::task::{Context, Wake};
 use std::time::Duration;
 
-use futures::poll;
+use futures::{FutureExt, poll};
 use gorums_runtime::errors::QuorumCallErrorKind;
 use gorums_runtime::server::StreamLimits;
 use gorums_runtime::{Manager, Server, Transport};
@@ -10,6 +12,7 @@ use tests::network::Network;
 use tests::numbered::Wish;
 use tests::numbered_replica::{self, request, wish};
 use tests::register::ReadRequest;
+use tests::register::register_gorums::RegisterConfiguration;
 use tests::replica::{Behaviour, Cluster, Event, Gate, arrived, cancelled};
 use tests::spec::{Count, state};
 use tests::{on_both, settle};
@@ -338,4 +341,39 @@ async fn timeout_from_max_concurrent_streams_names_the_limit() {
     for call in running {
         call.await.expect("a reply");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn closed_manager_leaves_no_timer_running() {
+    struct Task;
+    impl Wake for Task {
+        fn wake(self: Arc<Self>) {}
+    }
+
+    let cluster = Cluster::answering(Transport::NodeStream, 3);
+    let manager = cluster
+        .network
+        .manager(3)
+        .connect()
+        .await
+        .expect("a manager");
+    let register = RegisterConfiguration::new(manager.configuration()).with_spec(Count(3));
+    let task = Arc::new(Task);
+    let mut call = register
+        .read(ReadRequest {})
+        .timeout(Duration::from_secs(3600))
+        .into_future();
+    while call
+        .poll_unpin(&mut Context::from_waker(&Arc::clone(&task).into()))
+        .is_pending()
+    {
+        settle().await;
+    }
+    drop(call);
+    manager.close();
+    assert_eq!(
+        Arc::strong_count(&task),
+        1,
+        "a timer still holds the caller's waker"
+    );
 }

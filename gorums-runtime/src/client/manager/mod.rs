@@ -331,5 +331,6 @@ impl Manager {
     /// To let stragglers and one-way messages arrive first, use [`shutdown`](Self::shutdown).
     pub fn close(&self) {
         self.dialer.tasks.close();
+        self.dialer.shared.messages.spare_timers.clear();
     }
 }

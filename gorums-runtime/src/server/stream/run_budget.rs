@@ -7,8 +7,10 @@ use tokio::time::Instant;
 /// Max steps in a run. A request takes one step, or two if it passes through the backlog.
 const MAX_STEPS: u32 = 128;
 
-/// The duration after which a run starts no further handler.
-const MAX_DURATION: Duration = Duration::from_millis(1);
+/// The bounds on the duration after which a run starts no further handler. The upper one keeps busy sessions from lengthening
+/// each other's runs for ever.
+const MIN_DURATION: Duration = Duration::from_millis(1);
+const MAX_DURATION: Duration = Duration::from_millis(25);
 
 /// Max handlers between two reads of the clock. A read costs a tenth as much as a quick handler.
 const MAX_UNCHECKED_HANDLERS: u32 = 4;
@@ -17,16 +19,22 @@ const MAX_UNCHECKED_HANDLERS: u32 = 4;
 pub(super) struct RunBudget {
     steps: u32,
     started_at: Instant,
+    duration: Duration,
     /// The method of the last handler, and the number of its further handlers that are assumed to be quick.
     trusted: Option<(usize, u32)>,
     is_check_due: bool,
 }
 
 impl RunBudget {
-    pub(super) fn start() -> Self {
+    /// Starts a run. If the last one was cut short at `yielded_at`, this one may last as long as that yield. tokio resumes a
+    /// task only after dozens of others, so a fixed duration would leave it a tiny share of a busy thread.
+    pub(super) fn start(yielded_at: Option<Instant>) -> Self {
+        let started_at = Instant::now();
+        let pause = yielded_at.map_or(Duration::ZERO, |at| started_at - at);
         Self {
             steps: 0,
-            started_at: Instant::now(),
+            started_at,
+            duration: pause.clamp(MIN_DURATION, MAX_DURATION),
             trusted: None,
             is_check_due: false,
         }
@@ -49,6 +57,34 @@ impl RunBudget {
     pub(super) fn take_step(&mut self) -> bool {
         self.steps += 1;
         let must_check = std::mem::take(&mut self.is_check_due);
-        self.steps <= MAX_STEPS && !(must_check && self.started_at.elapsed() >= MAX_DURATION)
+        self.steps <= MAX_STEPS && !(must_check && self.started_at.elapsed() >= self.duration)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+
+    /// Returns how many handlers of `handler_ms` run after a yield of `pause_ms`.
+    async fn handlers(pause_ms: u64, handler_ms: u64) -> u32 {
+        let yielded_at = Instant::now();
+        advance(Duration::from_millis(pause_ms)).await;
+        let (mut budget, mut handlers) = (RunBudget::start(Some(yielded_at)), 0);
+        while budget.take_step() {
+            advance(Duration::from_millis(handler_ms)).await;
+            budget.record_handler(1);
+            handlers += 1;
+        }
+        handlers
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn run_lasts_as_long_as_the_yield_before_it_within_bounds() {
+        assert_eq!(handlers(0, 0).await, MAX_STEPS);
+        assert_eq!(handlers(0, 1).await, 1);
+        assert_eq!(handlers(9, 1).await, 9);
+        assert_eq!(handlers(1000, 1).await, 25);
     }
 }
