@@ -11,7 +11,7 @@ use tests::member::{members, register};
 use tests::numbered::Request;
 use tests::numbered::numbered_client::NumberedClient;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
-use tests::numbered_replica::{Cluster, ONE_LARGE_REPLY, connect as connect_to, request};
+use tests::numbered_replica::{Cluster, Event, ONE_LARGE_REPLY, connect as connect_to, request};
 use tests::register::ReadRequest;
 use tests::spec::{Count, state};
 use tests::wire::StreamMessage;
@@ -419,4 +419,26 @@ async fn grpc_stall_is_detected_for_any_reply_size() {
         };
         assert_eq!(end.code(), Code::ResourceExhausted, "{size}: {end}");
     }
+}
+
+#[tokio::test]
+async fn exhausted_reply_budget_does_not_reject_a_grpc_message_stream() {
+    let mut cluster = Cluster::start(0);
+    let server = serve(&cluster, StreamLimits::new().peer_reply_bytes(MIB)).await;
+    let builder = Manager::builder()
+        .address(server.address().to_string())
+        .transport(Transport::Grpc)
+        .endpoint(|_, endpoint| endpoint.initial_stream_window_size(1000));
+    let numbered = connect_to(builder, Count(1)).await;
+    let node = numbered.nodes().next().expect("a node");
+    let replies = node.client().watch(sized(ONE_LARGE_REPLY, 3 * MIB)).await;
+    let _unread = replies.expect("a response");
+    let exhaustion = async { while node.call(sized(1, 20_000)).await.is_ok() {} };
+    soon("a rejected reply", exhaustion).await;
+
+    let sent = numbered.multicast_stream(request(2)).await;
+    sent.expect("it is accepted");
+    let (replica, number) = (1, 2);
+    while cluster.event().await != (Event::Ended { replica, number }) {}
+    assert_eq!(node.as_node().lost_messages(), 0);
 }

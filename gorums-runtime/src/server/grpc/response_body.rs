@@ -34,7 +34,8 @@ pub(crate) fn limit_response(
     }
     let quota = shared.quotas.quota(peer, &shared.limits);
     let budget = quota.unread.clone();
-    if !budget.has_capacity(bytes, None) {
+    // An open response may never carry a reply, as with a stream of one-way messages.
+    if bytes > 0 && !budget.has_capacity(bytes, None) {
         return reply_budget_exceeded().into_http();
     }
     let source = GrpcResponse {
