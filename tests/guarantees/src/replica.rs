@@ -224,6 +224,7 @@ impl Handler<'_> {
         let world = &self.replica.world;
         if let Some(process) = world.process(self.replica.host)
             && process.id == self.replica.process
+            && !world.finished.is_cancelled()
             && let Some((target, mut plan)) = caller::draw(world, &process)
         {
             // The cancellation of this call has to reach the handlers of the nested one.

@@ -42,6 +42,8 @@ pub(crate) struct World {
     start: Instant,
     /// Cancelled once all servers listen. Earlier connection attempts wait, so that none is refused without a fault.
     pub(crate) booted: CancellationToken,
+    /// Cancelled once all calls have ended. The handler of a one-way message may start later, and must not make another.
+    pub(crate) finished: CancellationToken,
     rng: Mutex<Rng>,
     budget: Mutex<Budget>,
     history: Mutex<History>,
@@ -63,6 +65,7 @@ impl World {
             delays,
             start: Instant::now(),
             booted: CancellationToken::new(),
+            finished: CancellationToken::new(),
             rng: Mutex::new(rng),
             budget: Mutex::new(Budget::new(&scenario)),
             history: Mutex::default(),
@@ -184,6 +187,7 @@ impl World {
                 && self.history().runs.iter().all(|run| run.end.is_some())
         })
         .await;
+        self.finished.cancel();
         // Reports of panics in one-way handlers may still be in transit.
         if self.has(Feature::PanickingHandlers) && self.scenario.mode == Mode::Simulated {
             sleep(MAX_TRANSIT).await;
