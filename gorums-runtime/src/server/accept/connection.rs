@@ -10,6 +10,7 @@ use futures::FutureExt;
 use http::Extensions;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tonic::body::Body;
 use tonic::transport::server::Connected;
@@ -94,6 +95,7 @@ impl ServerConnection {
         );
         let connection = Http2Io::new(Box::pin(connection), Side::Server, policy.keep_alive);
         let hop = Hop {
+            accepted: Some(Instant::now()),
             silence_timeout: policy.silence_timeout,
             ..Hop::default()
         };

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::util::Flag;
@@ -10,6 +11,8 @@ use crate::util::Flag;
 /// Request extension with the signals and settings of a node stream's connection.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Hop {
+    /// When the server accepted the connection.
+    pub(crate) accepted: Option<Instant>,
     /// Set if the connection's first SETTINGS frame came from a gorums-rs client, so that no HTTP/2 proxy is between.
     pub(crate) is_direct: Arc<Flag>,
     /// Cancelled when the server has sent GOAWAY.

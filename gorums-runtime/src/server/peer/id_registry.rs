@@ -61,6 +61,8 @@ pub(crate) struct Process {
     /// The value of its `gorums-client` header, if any.
     pub(crate) name: Option<u128>,
     pub(crate) address: Option<SocketAddr>,
+    /// When it connected. `None` behind a proxy, whose connections outlive its clients.
+    pub(crate) connected: Option<Instant>,
 }
 
 /// A stream's entry in the registry, removed on drop.
@@ -93,18 +95,23 @@ impl IdRegistry {
             .as_ref()
             .map_or_else(Vec::new, |it| it.superseded.clone());
         let rival = current.as_ref().filter(|it| !it.process.is(process));
-        let is_older = superseded.iter().any(|older| older.is(process));
+        // The last stream of a process that has exited can arrive after the first one of its successor.
+        let is_older = superseded.iter().any(|older| older.is(process))
+            || rival.is_some_and(|rival| process.connected_before(rival.process));
         let is_reported = rival.is_some() && state.is_due(member);
         let is_same = process.name.is_some() && rival.is_none();
         if !is_older {
             superseded.extend(rival.map(|rival| rival.process));
             let forgotten = superseded.len().saturating_sub(MAX_SUPERSEDED);
             superseded.drain(..forgotten);
-            let kept = current
-                .iter()
-                .filter(|_| is_same)
-                .flat_map(|it| &it.streams);
+            let same = current.as_ref().filter(|_| is_same);
+            let kept = same.iter().flat_map(|it| &it.streams);
             let streams = kept.chain([&end]).cloned().collect();
+            // The first connection counts, or an older process would become the newer one by reconnecting.
+            let process = Process {
+                connected: same.map_or(process.connected, |it| it.process.connected),
+                ..process
+            };
             state.holders.insert(
                 member,
                 Holder {
@@ -226,6 +233,11 @@ impl Process {
         }
     }
 
+    fn connected_before(self, other: Self) -> bool {
+        let times = self.connected.zip(other.connected);
+        times.is_some_and(|(own, other)| own < other)
+    }
+
     /// Describes the process's address for error messages.
     fn location(self) -> String {
         match self.address {
@@ -276,6 +288,7 @@ mod tests {
         let process = Process {
             name,
             address: None,
+            connected: None,
         };
         registry.register(NodeId::new(member), process, end)
     }
@@ -326,6 +339,27 @@ mod tests {
     }
 
     #[test]
+    fn process_that_connected_first_is_the_older_one() {
+        let (registry, start) = (IdRegistry::default(), Instant::now());
+        let end = CancellationToken::new();
+        let open = |name, connected_secs| {
+            let process = Process {
+                name: Some(name),
+                address: None,
+                connected: Some(start + Duration::from_secs(connected_secs)),
+            };
+            registry.register(NodeId::new(1), process, &end)
+        };
+        let _holder = open(2, 20).expect("the first");
+        let late = open(1, 10).expect_err("it is older");
+        assert_eq!(late.code(), Code::AlreadyExists);
+        let _reconnected = open(2, 40).expect("the same process");
+        assert!(!end.is_cancelled());
+        let _successor = open(3, 30).expect("a newer process");
+        assert!(end.is_cancelled());
+    }
+
+    #[test]
     fn unnamed_processes_are_identified_by_connection() {
         let registry = IdRegistry::default();
         let ends = [0; 5].map(|_| CancellationToken::new());
@@ -333,6 +367,7 @@ mod tests {
             let process = Process {
                 name: None,
                 address: Some(([10, 0, 0, 1], port).into()),
+                connected: None,
             };
             registry.register(NodeId::new(1), process, end)
         };
