@@ -1,5 +1,6 @@
 //! Node addresses.
 
+use std::borrow::Cow;
 use std::net::{Ipv6Addr, SocketAddr};
 #[cfg(unix)]
 use std::path::Path;
@@ -44,6 +45,7 @@ impl Address {
             }
             return Ok(Self::Unix(Path::new(path).into()));
         }
+        let text = &*Self::without_needless_brackets(text);
         let (host, port) = Self::split(text)?;
         if port == 0 {
             return invalid("cannot connect to port 0");
@@ -74,6 +76,14 @@ impl Address {
     /// Removes surrounding whitespace and byte-order marks, which files and copied text often have.
     pub(crate) fn trim(text: &str) -> &str {
         text.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}')
+    }
+
+    /// Removes the brackets around a host that is not an IPv6 address. Go accepts them around any host.
+    pub(crate) fn without_needless_brackets(text: &str) -> Cow<'_, str> {
+        match text.strip_prefix('[').and_then(|it| it.split_once("]:")) {
+            Some((host, port)) if !host.contains(':') => format!("{host}:{port}").into(),
+            _ => text.into(),
+        }
     }
 
     /// Returns the path of `unix:PATH`, or `None` for another kind of address.
@@ -205,6 +215,14 @@ impl fmt::Display for NodeSpec {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn brackets_are_accepted_around_any_host() {
+        for host in ["127.0.0.1", "localhost"] {
+            let parse = |text: String| Address::parse(&text).expect("it is valid");
+            assert_eq!(parse(format!("[{host}]:80")), parse(format!("{host}:80")));
+        }
+    }
 
     #[test]
     fn parses_host_and_port() {

@@ -29,6 +29,7 @@ impl Listener {
         if let Some(path) = Address::unix_path(address)? {
             return Ok(Self::Unix(unix::bind(path).await?, address.to_owned()));
         }
+        let address = &*Address::without_needless_brackets(address);
         Address::split(address)?;
         let listener = TcpListener::bind(address).await?;
         let local = listener.local_addr()?;
