@@ -96,14 +96,18 @@ impl IdRegistry {
             .map_or_else(Vec::new, |it| it.superseded.clone());
         let rival = current.as_ref().filter(|it| !it.process.is(process));
         // The last stream of a process that has exited can arrive after the first one of its successor.
-        let is_older = superseded.iter().any(|older| older.is(process))
-            || rival.is_some_and(|rival| process.connected_before(rival.process));
+        let is_known = superseded.iter().any(|older| older.is(process));
+        let is_older = is_known || rival.is_some_and(|it| process.connected_before(it.process));
         let is_reported = rival.is_some() && state.is_due(member);
         let is_same = process.name.is_some() && rival.is_none();
-        if !is_older {
-            superseded.extend(rival.map(|rival| rival.process));
-            let forgotten = superseded.len().saturating_sub(MAX_SUPERSEDED);
-            superseded.drain(..forgotten);
+        if !is_known {
+            superseded.extend(rival.map(|rival| if is_older { process } else { rival.process }));
+            superseded.drain(..superseded.len().saturating_sub(MAX_SUPERSEDED));
+        }
+        if is_older {
+            let holder = state.holders.entry(member);
+            holder.and_modify(|holder| holder.superseded = superseded);
+        } else {
             let same = current.as_ref().filter(|_| is_same);
             let kept = same.iter().flat_map(|it| &it.streams);
             let streams = kept.chain([&end]).cloned().collect();
@@ -353,6 +357,7 @@ mod tests {
         let _holder = open(2, 20).expect("the first");
         let late = open(1, 10).expect_err("it is older");
         assert_eq!(late.code(), Code::AlreadyExists);
+        open(1, 25).expect_err("it stays the older one");
         let _reconnected = open(2, 40).expect("the same process");
         assert!(!end.is_cancelled());
         let _successor = open(3, 30).expect("a newer process");
