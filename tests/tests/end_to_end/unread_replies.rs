@@ -8,10 +8,12 @@ use gorums_runtime::server::{RunningServer, StreamLimits};
 use gorums_runtime::{Manager, NodeChannel, NodeId, Server, Transport};
 use prost::Message;
 use tests::member::{members, register};
-use tests::numbered::Request;
 use tests::numbered::numbered_client::NumberedClient;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
-use tests::numbered_replica::{Cluster, Event, ONE_LARGE_REPLY, connect as connect_to, request};
+use tests::numbered::{Request, Wish};
+use tests::numbered_replica::{
+    Cluster, Event, ONE_LARGE_REPLY, connect as connect_to, request, wish,
+};
 use tests::register::ReadRequest;
 use tests::spec::{Count, state};
 use tests::wire::StreamMessage;
@@ -422,9 +424,10 @@ async fn grpc_stall_is_detected_for_any_reply_size() {
 }
 
 #[tokio::test]
-async fn exhausted_reply_budget_does_not_reject_a_grpc_message_stream() {
+async fn exhausted_reply_budget_rejects_grpc_reply_streams_but_not_message_streams() {
     let mut cluster = Cluster::start(0);
-    let server = serve(&cluster, StreamLimits::new().peer_reply_bytes(MIB)).await;
+    let limits = StreamLimits::new().stall_timeout(Duration::from_secs(3600));
+    let server = serve(&cluster, limits.peer_reply_bytes(MIB)).await;
     let builder = Manager::builder()
         .address(server.address().to_string())
         .transport(Transport::Grpc)
@@ -436,9 +439,15 @@ async fn exhausted_reply_budget_does_not_reject_a_grpc_message_stream() {
     let exhaustion = async { while node.call(sized(1, 20_000)).await.is_ok() {} };
     soon("a rejected reply", exhaustion).await;
 
-    let sent = numbered.multicast_stream(request(2)).await;
-    sent.expect("it is accepted");
-    let (replica, number) = (1, 2);
+    let rejected = node.client().watch(sized(1, 1)).await.map(drop);
+    let rejected = rejected.expect_err("its handler could hold a large reply");
+    assert_eq!(rejected.code(), Code::ResourceExhausted);
+
+    // The report of the panic must not hold up the next message until the unread reply is dropped.
+    for message in [wish(2, Wish::Panic), request(3)] {
+        let sent = numbered.multicast_stream(message).await;
+        sent.expect("it is accepted");
+    }
+    let (replica, number) = (1, 3);
     while cluster.event().await != (Event::Ended { replica, number }) {}
-    assert_eq!(node.as_node().lost_messages(), 0);
 }

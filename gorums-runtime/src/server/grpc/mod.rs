@@ -145,9 +145,14 @@ impl PlainHandler {
                 let reporting =
                     Self::Bidirectional(Arc::new(move |context, requests, interceptors, sink| {
                         context.mark_one_way(options.timeout);
-                        handle(context, requests, interceptors, Some(sink.into()))
-                            .map_ok(drop)
-                            .boxed()
+                        handle(
+                            context,
+                            requests,
+                            interceptors,
+                            Some(sink.for_failures().into()),
+                        )
+                        .map_ok(drop)
+                        .boxed()
                     }));
                 let response = reporting.answer(method, request, options, shared);
                 Box::pin(response.map(|mut response| {

@@ -17,9 +17,12 @@ use crate::server::limits::{
 use crate::util::Reservation;
 
 /// Charges `response` to the client's reply budget, and aborts it if the client stalls.
+///
+/// The response to a stream of one-way messages only reports failures, so an exhausted budget does not reject it.
 pub(crate) fn limit_response(
     shared: &ServerShared,
     peer: Option<SocketAddr>,
+    is_one_way: bool,
     response: http::Response<Body>,
 ) -> http::Response<Body> {
     if response.body().is_end_stream() {
@@ -34,8 +37,7 @@ pub(crate) fn limit_response(
     }
     let quota = shared.quotas.quota(peer, &shared.limits);
     let budget = quota.unread.clone();
-    // An open response may never carry a reply, as with a stream of one-way messages.
-    if bytes > 0 && !budget.has_capacity(bytes, None) {
+    if !is_one_way && !budget.has_capacity(bytes, None) {
         return reply_budget_exceeded().into_http();
     }
     let source = GrpcResponse {

@@ -17,7 +17,7 @@ use super::groups::Groups;
 use super::handlers::{Handlers, PlainHandlers};
 use crate::observe::metrics::HandlerMeter;
 use crate::rpc::{MessageSize, MethodDescriptor, status};
-use crate::server::grpc::{ServiceOptions, limit_response};
+use crate::server::grpc::{PlainHandler, ServiceOptions, limit_response};
 use crate::server::handler::{Context, Interceptors, ServerShared, UNKNOWN};
 use crate::server::peer::address;
 use crate::server::stream::MakeHandler;
@@ -171,11 +171,12 @@ impl Replica {
             return self.refuse(request).map(Ok).boxed();
         };
         let shared = Arc::clone(&self.shared);
+        let is_one_way = matches!(handler, PlainHandler::OneWayStream(_));
         let answer = handler.answer(method, request, self.options, &shared);
         let limit = shared.max_message_size.for_requests(method);
         Box::pin(async move {
             let answer = name_limit(answer.await, limit);
-            let mut response = limit_response(&shared, peer, answer);
+            let mut response = limit_response(&shared, peer, is_one_way, answer);
             shared.members.add_identity(response.headers_mut());
             shared.instance.add_to(response.headers_mut());
             Ok(response)
