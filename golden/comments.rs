@@ -59,6 +59,256 @@ pub struct Commented {
     pub x: i32,
 }
 
+/// Quorum calls and single-node calls for the `comments.Comments` service.
+///
+/// Serves a\[0\]:
+///
+/// ```text
+/// let a = b[0];
+///   deeper();
+/// ```
+///
+/// ~~~text
+/// fn
+/// ~~~
+pub mod comments_gorums {
+    #![allow(dead_code)]
+
+    /// The quorum functions of the `comments.Comments` service.
+    ///
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
+    /// the result of the call, or `None` to wait for more replies.
+    #[diagnostic::on_unimplemented(
+        message = "`{Self}` has no quorum functions for the service `comments.Comments`",
+        label = "this needs a `CommentsQuorumSpec`",
+        note = "add one with `with_spec`: `CommentsConfiguration::new(members).with_spec(spec)`"
+    )]
+    pub trait CommentsQuorumSpec: Send + Sync + 'static {
+        /// Computes the result of [`CommentsConfiguration::get`].
+        fn get_qf(
+            &self,
+            replies: &mut gorums_runtime::Replies<super::Commented>,
+        ) -> Option<super::Commented>;
+    }
+
+    /// A client that calls the `comments.Comments` service on a set of nodes.
+    pub struct CommentsConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
+
+    impl<Q> Clone for CommentsConfiguration<Q> {
+        fn clone(&self) -> Self {
+            Self(self.0.clone())
+        }
+    }
+
+    impl<Q> std::fmt::Debug for CommentsConfiguration<Q> {
+        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.debug_tuple("CommentsConfiguration").field(&self.0).finish()
+        }
+    }
+
+    impl CommentsConfiguration {
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
+        pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
+            Self(gorums_runtime::codegen::Caller::new(members, ()))
+        }
+    }
+
+    impl<Q> CommentsConfiguration<Q> {
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`CommentsQuorumSpec`].
+        pub fn with_spec<S>(&self, spec: S) -> CommentsConfiguration<S> {
+            CommentsConfiguration(self.0.with_spec(spec))
+        }
+
+        /// Returns the quorum spec.
+        pub fn spec(&self) -> &Q {
+            self.0.spec()
+        }
+
+        /// Returns a client that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the current set of nodes.
+        pub fn configuration(&self) -> gorums_runtime::Configuration {
+            self.0.configuration()
+        }
+
+        /// Returns a client for the node with this id.
+        ///
+        /// # Errors
+        ///
+        /// Returns an error if the node is not in the configuration.
+        pub fn node(
+            &self,
+            id: gorums_runtime::NodeId,
+        ) -> Result<CommentsNode, gorums_runtime::errors::UnknownNode> {
+            self.0.node(id).map(CommentsNode)
+        }
+
+        /// Returns a client for each node in the configuration.
+        pub fn nodes(&self) -> impl Iterator<Item = CommentsNode> + '_ {
+            self.0.nodes().map(CommentsNode)
+        }
+
+        /// Gets a\[0\]:
+        ///
+        /// ```text
+        /// let a = b[0];
+        ///   deeper();
+        /// ```
+        pub fn get(
+            &self,
+            request: super::Commented,
+        ) -> gorums_runtime::QuorumCall<methods::Get, Q>
+        where
+            Q: CommentsQuorumSpec,
+        {
+            gorums_runtime::QuorumCall::new(&self.0, request)
+        }
+    }
+
+    /// A client that calls the `comments.Comments` service on one node.
+    #[derive(Clone, Debug)]
+    pub struct CommentsNode(gorums_runtime::codegen::NodeCaller);
+
+    impl CommentsNode {
+        /// Creates a client for `node`.
+        pub fn new(node: gorums_runtime::Node) -> Self {
+            Self(gorums_runtime::codegen::NodeCaller::new(node))
+        }
+
+        /// Returns a client that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the underlying node.
+        pub fn as_node(&self) -> &gorums_runtime::Node {
+            self.0.as_node()
+        }
+
+        /// Returns the node's id.
+        pub fn id(&self) -> gorums_runtime::NodeId {
+            self.0.as_node().id()
+        }
+
+        /// Returns a tonic client for this node. Use it for streaming methods.
+        pub fn client(
+            &self,
+        ) -> super::comments_client::CommentsClient<gorums_runtime::NodeChannel> {
+            super::comments_client::CommentsClient::new(self.0.as_node().channel())
+        }
+    }
+
+    /// A [`CommentsNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct CommentsHandle(CommentsNode);
+
+    impl CommentsHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: CommentsNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `comments.Comments/Get` on the node.
+        pub fn get(
+            &self,
+            request: super::Commented,
+        ) -> gorums_runtime::NodeCall<methods::Get> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for CommentsHandle {
+        type Target = CommentsNode;
+        fn deref(&self) -> &CommentsNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for CommentsConfiguration<Q> {
+        type Handle = CommentsHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/comments.Comments/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> CommentsHandle = |node| CommentsHandle(
+            CommentsNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
+        }
+    }
+
+    /// The request handlers of a `comments.Comments` replica.
+    ///
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
+    pub trait CommentsReplica: Send + Sync + 'static {
+        /// Gets a\[0\]:
+        ///
+        /// ```text
+        /// let a = b[0];
+        ///   deeper();
+        /// ```
+        fn get(
+            &self,
+            ctx: &gorums_runtime::Context,
+            request: super::Commented,
+        ) -> impl std::future::Future<
+            Output = Result<super::Commented, gorums_runtime::tonic::Status>,
+        > + Send;
+    }
+
+    /// The marker type of the `comments.Comments` service.
+    #[derive(Clone, Copy, Debug)]
+    pub struct CommentsService;
+
+    impl gorums_runtime::server::ServiceName for CommentsService {
+        const NAME: &'static str = "comments.Comments";
+    }
+
+    impl<T: CommentsReplica> gorums_runtime::codegen::Serve<T> for CommentsService {
+        fn add_handlers(handlers: &mut gorums_runtime::codegen::Handlers<T>) {
+            handlers.unary(methods::Get, T::get);
+        }
+    }
+
+    /// Wraps a [`CommentsReplica`] so that it can be added to a server.
+    pub type CommentsReplicaServer = gorums_runtime::server::ReplicaServer<
+        CommentsService,
+    >;
+
+    /// Marker types for the service's methods.
+    pub mod methods {
+        /// `comments.Comments/Get`
+        #[derive(Clone, Copy, Debug)]
+        pub struct Get;
+    }
+
+    impl gorums_runtime::Method for methods::Get {
+        type Request = super::Commented;
+        type Reply = super::Commented;
+        const PATH: &'static str = "/comments.Comments/Get";
+    }
+
+    impl<Q: CommentsQuorumSpec> gorums_runtime::calls::Decide<Q> for methods::Get {
+        type Output = super::Commented;
+        fn decide(
+            tally: gorums_runtime::calls::Tally<'_, Self, Q>,
+        ) -> Option<Self::Output> {
+            tally.spec.get_qf(tally.replies)
+        }
+    }
+}
+
 /// Generated client implementations.
 pub mod comments_client {
     #![allow(
@@ -406,255 +656,5 @@ pub mod comments_server {
 
     impl<T> tonic::server::NamedService for CommentsServer<T> {
         const NAME: &'static str = SERVICE_NAME;
-    }
-}
-
-/// Quorum calls and single-node calls for the `comments.Comments` service.
-///
-/// Serves a\[0\]:
-///
-/// ```text
-/// let a = b[0];
-///   deeper();
-/// ```
-///
-/// ~~~text
-/// fn
-/// ~~~
-pub mod comments_gorums {
-    #![allow(dead_code)]
-
-    /// The quorum functions of the `comments.Comments` service.
-    ///
-    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
-    /// the result of the call, or `None` to wait for more replies.
-    #[diagnostic::on_unimplemented(
-        message = "`{Self}` has no quorum functions for the service `comments.Comments`",
-        label = "this needs a `CommentsQuorumSpec`",
-        note = "add one with `with_spec`: `CommentsConfiguration::new(members).with_spec(spec)`"
-    )]
-    pub trait CommentsQuorumSpec: Send + Sync + 'static {
-        /// Computes the result of [`CommentsConfiguration::get`].
-        fn get_qf(
-            &self,
-            replies: &mut gorums_runtime::Replies<super::Commented>,
-        ) -> Option<super::Commented>;
-    }
-
-    /// A client that calls the `comments.Comments` service on a set of nodes.
-    pub struct CommentsConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
-
-    impl<Q> Clone for CommentsConfiguration<Q> {
-        fn clone(&self) -> Self {
-            Self(self.0.clone())
-        }
-    }
-
-    impl<Q> std::fmt::Debug for CommentsConfiguration<Q> {
-        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-            f.debug_tuple("CommentsConfiguration").field(&self.0).finish()
-        }
-    }
-
-    impl CommentsConfiguration {
-        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
-        /// with a quorum function also require [`with_spec`](Self::with_spec).
-        pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
-            Self(gorums_runtime::codegen::Caller::new(members, ()))
-        }
-    }
-
-    impl<Q> CommentsConfiguration<Q> {
-        /// Returns a client that uses the quorum functions of `spec`, which implements [`CommentsQuorumSpec`].
-        pub fn with_spec<S>(&self, spec: S) -> CommentsConfiguration<S> {
-            CommentsConfiguration(self.0.with_spec(spec))
-        }
-
-        /// Returns the quorum spec.
-        pub fn spec(&self) -> &Q {
-            self.0.spec()
-        }
-
-        /// Returns a client that uses `options` for every call, in place of the current options.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Returns the current set of nodes.
-        pub fn configuration(&self) -> gorums_runtime::Configuration {
-            self.0.configuration()
-        }
-
-        /// Returns a client for the node with this id.
-        ///
-        /// # Errors
-        ///
-        /// Returns an error if the node is not in the configuration.
-        pub fn node(
-            &self,
-            id: gorums_runtime::NodeId,
-        ) -> Result<CommentsNode, gorums_runtime::errors::UnknownNode> {
-            self.0.node(id).map(CommentsNode)
-        }
-
-        /// Returns a client for each node in the configuration.
-        pub fn nodes(&self) -> impl Iterator<Item = CommentsNode> + '_ {
-            self.0.nodes().map(CommentsNode)
-        }
-
-        /// Gets a\[0\]:
-        ///
-        /// ```text
-        /// let a = b[0];
-        ///   deeper();
-        /// ```
-        pub fn get(
-            &self,
-            request: super::Commented,
-        ) -> gorums_runtime::QuorumCall<methods::Get, Q>
-        where
-            Q: CommentsQuorumSpec,
-        {
-            gorums_runtime::QuorumCall::new(&self.0, request)
-        }
-    }
-
-    /// A client that calls the `comments.Comments` service on one node.
-    #[derive(Clone, Debug)]
-    pub struct CommentsNode(gorums_runtime::codegen::NodeCaller);
-
-    impl CommentsNode {
-        /// Creates a client for `node`.
-        pub fn new(node: gorums_runtime::Node) -> Self {
-            Self(gorums_runtime::codegen::NodeCaller::new(node))
-        }
-
-        /// Returns a client that uses `options` for every call, in place of the current options.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Returns the underlying node.
-        pub fn as_node(&self) -> &gorums_runtime::Node {
-            self.0.as_node()
-        }
-
-        /// Returns the node's id.
-        pub fn id(&self) -> gorums_runtime::NodeId {
-            self.0.as_node().id()
-        }
-
-        /// Returns a tonic client for this node. Use it for streaming methods.
-        pub fn client(
-            &self,
-        ) -> super::comments_client::CommentsClient<gorums_runtime::NodeChannel> {
-            super::comments_client::CommentsClient::new(self.0.as_node().channel())
-        }
-    }
-
-    /// A [`CommentsNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct CommentsHandle(CommentsNode);
-
-    impl CommentsHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: CommentsNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call, in place of the current options.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `comments.Comments/Get` on the node.
-        pub fn get(
-            &self,
-            request: super::Commented,
-        ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for CommentsHandle {
-        type Target = CommentsNode;
-        fn deref(&self) -> &CommentsNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for CommentsConfiguration<Q> {
-        type Handle = CommentsHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/comments.Comments/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> CommentsHandle = |node| CommentsHandle(
-            CommentsNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
-        }
-    }
-
-    /// The request handlers of a `comments.Comments` replica.
-    ///
-    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
-    pub trait CommentsReplica: Send + Sync + 'static {
-        /// Gets a\[0\]:
-        ///
-        /// ```text
-        /// let a = b[0];
-        ///   deeper();
-        /// ```
-        fn get(
-            &self,
-            ctx: &gorums_runtime::Context,
-            request: super::Commented,
-        ) -> impl std::future::Future<
-            Output = Result<super::Commented, gorums_runtime::tonic::Status>,
-        > + Send;
-    }
-
-    /// The marker type of the `comments.Comments` service.
-    #[derive(Clone, Copy, Debug)]
-    pub struct CommentsService;
-
-    impl gorums_runtime::server::ServiceName for CommentsService {
-        const NAME: &'static str = "comments.Comments";
-    }
-
-    impl<T: CommentsReplica> gorums_runtime::codegen::Serve<T> for CommentsService {
-        fn add_handlers(handlers: &mut gorums_runtime::codegen::Handlers<T>) {
-            handlers.unary(methods::Get, T::get);
-        }
-    }
-
-    /// Wraps a [`CommentsReplica`] so that it can be added to a server.
-    pub type CommentsReplicaServer = gorums_runtime::server::ReplicaServer<
-        CommentsService,
-    >;
-
-    /// Marker types for the service's methods.
-    pub mod methods {
-        /// `comments.Comments/Get`
-        #[derive(Clone, Copy, Debug)]
-        pub struct Get;
-    }
-
-    impl gorums_runtime::Method for methods::Get {
-        type Request = super::Commented;
-        type Reply = super::Commented;
-        const PATH: &'static str = "/comments.Comments/Get";
-    }
-
-    impl<Q: CommentsQuorumSpec> gorums_runtime::calls::Decide<Q> for methods::Get {
-        type Output = super::Commented;
-        fn decide(
-            tally: gorums_runtime::calls::Tally<'_, Self, Q>,
-        ) -> Option<Self::Output> {
-            tally.spec.get_qf(tally.replies)
-        }
     }
 }

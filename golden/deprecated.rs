@@ -2,15 +2,16 @@
 
 /// Nested message and enum types in `Old`.
 pub mod old {
-    /// Message `deprecated.Old.Nested`.
+    #[allow(missing_docs)]
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     pub struct Nested {}
+
     /// Nested message and enum types in `Nested`.
     pub mod nested {
         /// Nested message and enum types in `Deeper`.
         pub mod deeper {
-            /// Message `deprecated.Old.Nested.Deeper.Inside`.
+            #[allow(missing_docs)]
             #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
             #[prost(prost_path = "::gorums_runtime::prost")]
             pub struct Inside {}
@@ -23,57 +24,48 @@ pub mod old {
         mod deprecated_ {
             use super::*;
 
-            /// Message `deprecated.Old.Nested.Deeper`.
             #[deprecated]
+            #[allow(missing_docs)]
             #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
             #[prost(prost_path = "::gorums_runtime::prost")]
             pub struct Deeper {
-                /// Field `outermost`, number 1.
                 #[prost(message, optional, boxed, tag = "1")]
                 pub outermost: ::core::option::Option<
                     ::gorums_runtime::prost::alloc::boxed::Box<super::super::super::Old>,
                 >,
-                /// Field `kind`, number 2.
                 #[prost(enumeration = "super::super::super::new::NewKind", tag = "2")]
                 pub kind: i32,
-                /// Field `inside`, number 3.
                 #[prost(message, repeated, tag = "3")]
                 pub inside: ::gorums_runtime::prost::alloc::vec::Vec<deeper::Inside>,
             }
         }
     }
 
-    /// Oneof `choice` of message `deprecated.Old`.
     #[allow(deprecated)]
+    #[allow(missing_docs)]
     #[derive(Clone, PartialEq, ::gorums_runtime::prost::Oneof)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     #[allow(clippy::large_enum_variant)]
     pub enum Choice {
-        /// Field `itself`, number 5.
         #[prost(message, tag = "5")]
         Itself(::gorums_runtime::prost::alloc::boxed::Box<super::Old>),
-        /// Field `y`, number 6.
         #[deprecated]
         #[prost(int32, tag = "6")]
         Y(i32),
     }
 }
 
-/// Message `deprecated.New`.
 #[allow(deprecated)]
+#[allow(missing_docs)]
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct New {
-    /// Field `old`, number 1.
     #[prost(message, optional, tag = "1")]
     pub old: ::core::option::Option<Old>,
-    /// Field `olds`, number 2.
     #[prost(message, repeated, tag = "2")]
     pub olds: ::gorums_runtime::prost::alloc::vec::Vec<Old>,
-    /// Field `kind`, number 3.
     #[prost(enumeration = "OldKind", tag = "3")]
     pub kind: i32,
-    /// Field `by_name`, number 4.
     #[prost(map = "string, message", tag = "4")]
     pub by_name: ::std::collections::HashMap<
         ::gorums_runtime::prost::alloc::string::String,
@@ -83,15 +75,15 @@ pub struct New {
     #[deprecated]
     #[prost(int32, repeated, tag = "7")]
     pub numbers: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
-    /// Oneof `choice` of message `deprecated.New`.
     #[allow(deprecated)]
+    #[allow(missing_docs)]
     #[prost(oneof = "new::Choice", tags = "5, 6")]
     pub choice: ::core::option::Option<new::Choice>,
 }
 
 /// Nested message and enum types in `New`.
 pub mod new {
-    /// Enum `deprecated.New.NewKind`.
+    #[allow(missing_docs)]
     #[derive(
         Clone,
         Copy,
@@ -106,7 +98,6 @@ pub mod new {
     #[prost(prost_path = "::gorums_runtime::prost")]
     #[repr(i32)]
     pub enum NewKind {
-        /// Value `NEW_KIND_UNKNOWN`, number 0.
         Unknown = 0,
     }
 
@@ -130,26 +121,23 @@ pub mod new {
         }
     }
 
-    /// Oneof `choice` of message `deprecated.New`.
     #[allow(deprecated)]
+    #[allow(missing_docs)]
     #[derive(Clone, PartialEq, ::gorums_runtime::prost::Oneof)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     #[allow(clippy::large_enum_variant)]
     pub enum Choice {
-        /// Field `one`, number 5.
         #[prost(message, tag = "5")]
         One(super::Old),
-        /// Field `of_kind`, number 6.
         #[prost(enumeration = "super::OldKind", tag = "6")]
         OfKind(i32),
     }
 }
 
-/// Message `deprecated.Apart`.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Apart {
-    /// Field `x`, number 1.
     #[prost(int32, tag = "1")]
     pub x: i32,
 }
@@ -187,34 +175,31 @@ mod deprecated_ {
 
     /// Do not use.
     #[deprecated]
+    #[allow(missing_docs)]
     #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     pub struct Old {
-        /// Field `x`, number 1.
         #[prost(int32, tag = "1")]
         pub x: i32,
-        /// Field `kind`, number 2.
         #[prost(enumeration = "OldKind", tag = "2")]
         pub kind: i32,
-        /// Field `kinds`, number 3.
         #[prost(map = "string, enumeration(OldKind)", tag = "3")]
         pub kinds: ::std::collections::HashMap<
             ::gorums_runtime::prost::alloc::string::String,
             i32,
         >,
-        /// Field `deeper`, number 4.
         #[prost(message, optional, boxed, tag = "4")]
         pub deeper: ::core::option::Option<
             ::gorums_runtime::prost::alloc::boxed::Box<old::nested::Deeper>,
         >,
-        /// Oneof `choice` of message `deprecated.Old`.
         #[allow(deprecated)]
+        #[allow(missing_docs)]
         #[prost(oneof = "old::Choice", tags = "5, 6")]
         pub choice: ::core::option::Option<old::Choice>,
     }
 
-    /// Enum `deprecated.OldKind`.
     #[deprecated]
+    #[allow(missing_docs)]
     #[derive(
         Clone,
         Copy,
@@ -229,11 +214,309 @@ mod deprecated_ {
     #[prost(prost_path = "::gorums_runtime::prost")]
     #[repr(i32)]
     pub enum OldKind {
-        /// Value `OLD_KIND_UNKNOWN`, number 0.
         Unknown = 0,
-        /// Value `OLD_KIND_OTHER`, number 1.
         #[deprecated]
         Other = 1,
+    }
+}
+
+/// Quorum calls and single-node calls for the `deprecated.OldService` service.
+///
+/// Do not call.
+#[deprecated]
+pub mod old_service_gorums {
+    #![allow(dead_code, deprecated)]
+
+    /// The quorum functions of the `deprecated.OldService` service.
+    ///
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
+    /// the result of the call, or `None` to wait for more replies.
+    #[diagnostic::on_unimplemented(
+        message = "`{Self}` has no quorum functions for the service `deprecated.OldService`",
+        label = "this needs a `OldServiceQuorumSpec`",
+        note = "add one with `with_spec`: `OldServiceConfiguration::new(members).with_spec(spec)`"
+    )]
+    pub trait OldServiceQuorumSpec: Send + Sync + 'static {
+        /// Computes the result of [`OldServiceConfiguration::get`].
+        fn get_qf(
+            &self,
+            replies: &mut gorums_runtime::Replies<super::New>,
+        ) -> Option<super::New>;
+    }
+
+    /// A client that calls the `deprecated.OldService` service on a set of nodes.
+    pub struct OldServiceConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
+
+    impl<Q> Clone for OldServiceConfiguration<Q> {
+        fn clone(&self) -> Self {
+            Self(self.0.clone())
+        }
+    }
+
+    impl<Q> std::fmt::Debug for OldServiceConfiguration<Q> {
+        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.debug_tuple("OldServiceConfiguration").field(&self.0).finish()
+        }
+    }
+
+    impl OldServiceConfiguration {
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
+        pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
+            Self(gorums_runtime::codegen::Caller::new(members, ()))
+        }
+    }
+
+    impl<Q> OldServiceConfiguration<Q> {
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`OldServiceQuorumSpec`].
+        pub fn with_spec<S>(&self, spec: S) -> OldServiceConfiguration<S> {
+            OldServiceConfiguration(self.0.with_spec(spec))
+        }
+
+        /// Returns the quorum spec.
+        pub fn spec(&self) -> &Q {
+            self.0.spec()
+        }
+
+        /// Returns a client that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the current set of nodes.
+        pub fn configuration(&self) -> gorums_runtime::Configuration {
+            self.0.configuration()
+        }
+
+        /// Returns a client for the node with this id.
+        ///
+        /// # Errors
+        ///
+        /// Returns an error if the node is not in the configuration.
+        pub fn node(
+            &self,
+            id: gorums_runtime::NodeId,
+        ) -> Result<OldServiceNode, gorums_runtime::errors::UnknownNode> {
+            self.0.node(id).map(OldServiceNode)
+        }
+
+        /// Returns a client for each node in the configuration.
+        pub fn nodes(&self) -> impl Iterator<Item = OldServiceNode> + '_ {
+            self.0.nodes().map(OldServiceNode)
+        }
+
+        /// Calls `deprecated.OldService/Get` on every node; [`OldServiceQuorumSpec::get_qf`] computes the result.
+        pub fn get(
+            &self,
+            request: super::Apart,
+        ) -> gorums_runtime::QuorumCall<methods::Get, Q>
+        where
+            Q: OldServiceQuorumSpec,
+        {
+            gorums_runtime::QuorumCall::new(&self.0, request)
+        }
+    }
+
+    /// A client that calls the `deprecated.OldService` service on one node.
+    #[derive(Clone, Debug)]
+    pub struct OldServiceNode(gorums_runtime::codegen::NodeCaller);
+
+    impl OldServiceNode {
+        /// Creates a client for `node`.
+        pub fn new(node: gorums_runtime::Node) -> Self {
+            Self(gorums_runtime::codegen::NodeCaller::new(node))
+        }
+
+        /// Returns a client that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the underlying node.
+        pub fn as_node(&self) -> &gorums_runtime::Node {
+            self.0.as_node()
+        }
+
+        /// Returns the node's id.
+        pub fn id(&self) -> gorums_runtime::NodeId {
+            self.0.as_node().id()
+        }
+
+        /// Returns a tonic client for this node. Use it for streaming methods.
+        pub fn client(
+            &self,
+        ) -> super::old_service_client::OldServiceClient<gorums_runtime::NodeChannel> {
+            super::old_service_client::OldServiceClient::new(self.0.as_node().channel())
+        }
+    }
+
+    /// A [`OldServiceNode`] that can also call the methods that are meant for many nodes.
+    #[derive(Clone, Debug)]
+    pub struct OldServiceHandle(OldServiceNode);
+
+    impl OldServiceHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: OldServiceNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Calls `deprecated.OldService/Get` on the node.
+        pub fn get(
+            &self,
+            request: super::Apart,
+        ) -> gorums_runtime::NodeCall<methods::Get> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
+    }
+
+    impl std::ops::Deref for OldServiceHandle {
+        type Target = OldServiceNode;
+        fn deref(&self) -> &OldServiceNode {
+            &self.0
+        }
+    }
+
+    impl<Q> gorums_runtime::Each for OldServiceConfiguration<Q> {
+        type Handle = OldServiceHandle;
+        type Spec = Q;
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/deprecated.OldService/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> OldServiceHandle = |
+            node|
+        OldServiceHandle(OldServiceNode(node));
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
+            &configuration.0
+        }
+    }
+
+    /// The calls of the `deprecated.OldService` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
+    ///
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
+    #[allow(unused_variables)]
+    pub trait OldServiceCalls: Send + Sync {
+        /// Returns a handle that uses `options` for every call.
+        fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
+        where
+            Self: Sized,
+        {
+            gorums_runtime::codegen::not_mocked("OldServiceCalls::with_options")
+        }
+
+        /// Calls [`OldServiceConfiguration::get`].
+        fn get(
+            &self,
+            request: super::Apart,
+        ) -> impl std::future::Future<
+            Output = Result<super::New, gorums_runtime::errors::QuorumCallError>,
+        > + Send {
+            gorums_runtime::codegen::not_mocked_future("OldServiceCalls::get")
+        }
+    }
+
+    impl<Q: OldServiceQuorumSpec> OldServiceCalls for OldServiceConfiguration<Q> {
+        fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self::with_options(self, options)
+        }
+
+        fn get(
+            &self,
+            request: super::Apart,
+        ) -> impl std::future::Future<
+            Output = Result<super::New, gorums_runtime::errors::QuorumCallError>,
+        > + Send {
+            std::future::IntoFuture::into_future(Self::get(self, request))
+        }
+    }
+
+    /// The request handlers of a `deprecated.OldService` replica.
+    ///
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
+    pub trait OldServiceReplica: Send + Sync + 'static {
+        /// Handles `deprecated.OldService/Get`.
+        fn get(
+            &self,
+            ctx: &gorums_runtime::Context,
+            request: super::Apart,
+        ) -> impl std::future::Future<
+            Output = Result<super::New, gorums_runtime::tonic::Status>,
+        > + Send;
+
+        /// Handles `deprecated.OldService/Watch`.
+        ///
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        fn watch(
+            &self,
+            ctx: &gorums_runtime::Context,
+            request: super::Apart,
+            replies: gorums_runtime::ReplySink<super::New>,
+        ) -> impl std::future::Future<
+            Output = Result<(), gorums_runtime::tonic::Status>,
+        > + Send;
+    }
+
+    /// The marker type of the `deprecated.OldService` service.
+    #[derive(Clone, Copy, Debug)]
+    pub struct OldServiceService;
+
+    impl gorums_runtime::server::ServiceName for OldServiceService {
+        const NAME: &'static str = "deprecated.OldService";
+    }
+
+    impl<T: OldServiceReplica> gorums_runtime::codegen::Serve<T> for OldServiceService {
+        fn add_handlers(handlers: &mut gorums_runtime::codegen::Handlers<T>) {
+            handlers
+                .unary(methods::Get, T::get)
+                .server_streaming(methods::Watch, T::watch);
+        }
+    }
+
+    /// Wraps a [`OldServiceReplica`] so that it can be added to a server.
+    pub type OldServiceReplicaServer = gorums_runtime::server::ReplicaServer<
+        OldServiceService,
+    >;
+
+    /// Marker types for the service's methods.
+    pub mod methods {
+        /// `deprecated.OldService/Get`
+        #[derive(Clone, Copy, Debug)]
+        pub struct Get;
+
+        /// `deprecated.OldService/Watch`
+        #[derive(Clone, Copy, Debug)]
+        pub struct Watch;
+    }
+
+    impl gorums_runtime::Method for methods::Get {
+        type Request = super::Apart;
+        type Reply = super::New;
+        const PATH: &'static str = "/deprecated.OldService/Get";
+    }
+
+    impl<Q: OldServiceQuorumSpec> gorums_runtime::calls::Decide<Q> for methods::Get {
+        type Output = super::New;
+        fn decide(
+            tally: gorums_runtime::calls::Tally<'_, Self, Q>,
+        ) -> Option<Self::Output> {
+            tally.spec.get_qf(tally.replies)
+        }
+    }
+
+    impl gorums_runtime::Method for methods::Watch {
+        type Request = super::Apart;
+        type Reply = super::New;
+        const PATH: &'static str = "/deprecated.OldService/Watch";
+        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                Self::PATH,
+            )
+            .with_reply_stream();
     }
 }
 
@@ -647,46 +930,44 @@ pub mod old_service_server {
     }
 }
 
-/// Quorum calls and single-node calls for the `deprecated.OldService` service.
-///
-/// Do not call.
-#[deprecated]
-pub mod old_service_gorums {
+/// Quorum calls and single-node calls for the `deprecated.NewService` service.
+pub mod new_service_gorums {
     #![allow(dead_code, deprecated)]
 
-    /// The quorum functions of the `deprecated.OldService` service.
+    /// The quorum functions of the `deprecated.NewService` service.
     ///
     /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
     /// the result of the call, or `None` to wait for more replies.
     #[diagnostic::on_unimplemented(
-        message = "`{Self}` has no quorum functions for the service `deprecated.OldService`",
-        label = "this needs a `OldServiceQuorumSpec`",
-        note = "add one with `with_spec`: `OldServiceConfiguration::new(members).with_spec(spec)`"
+        message = "`{Self}` has no quorum functions for the service `deprecated.NewService`",
+        label = "this needs a `NewServiceQuorumSpec`",
+        note = "add one with `with_spec`: `NewServiceConfiguration::new(members).with_spec(spec)`"
     )]
-    pub trait OldServiceQuorumSpec: Send + Sync + 'static {
-        /// Computes the result of [`OldServiceConfiguration::get`].
+    pub trait NewServiceQuorumSpec: Send + Sync + 'static {
+        /// Computes the result of [`NewServiceConfiguration::get`].
         fn get_qf(
             &self,
-            replies: &mut gorums_runtime::Replies<super::New>,
-        ) -> Option<super::New>;
+            request: &super::New,
+            replies: &mut gorums_runtime::Replies<super::Old>,
+        ) -> Option<super::Old>;
     }
 
-    /// A client that calls the `deprecated.OldService` service on a set of nodes.
-    pub struct OldServiceConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
+    /// A client that calls the `deprecated.NewService` service on a set of nodes.
+    pub struct NewServiceConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
 
-    impl<Q> Clone for OldServiceConfiguration<Q> {
+    impl<Q> Clone for NewServiceConfiguration<Q> {
         fn clone(&self) -> Self {
             Self(self.0.clone())
         }
     }
 
-    impl<Q> std::fmt::Debug for OldServiceConfiguration<Q> {
+    impl<Q> std::fmt::Debug for NewServiceConfiguration<Q> {
         fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-            f.debug_tuple("OldServiceConfiguration").field(&self.0).finish()
+            f.debug_tuple("NewServiceConfiguration").field(&self.0).finish()
         }
     }
 
-    impl OldServiceConfiguration {
+    impl NewServiceConfiguration {
         /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
         /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
@@ -694,10 +975,10 @@ pub mod old_service_gorums {
         }
     }
 
-    impl<Q> OldServiceConfiguration<Q> {
-        /// Returns a client that uses the quorum functions of `spec`, which implements [`OldServiceQuorumSpec`].
-        pub fn with_spec<S>(&self, spec: S) -> OldServiceConfiguration<S> {
-            OldServiceConfiguration(self.0.with_spec(spec))
+    impl<Q> NewServiceConfiguration<Q> {
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`NewServiceQuorumSpec`].
+        pub fn with_spec<S>(&self, spec: S) -> NewServiceConfiguration<S> {
+            NewServiceConfiguration(self.0.with_spec(spec))
         }
 
         /// Returns the quorum spec.
@@ -723,32 +1004,38 @@ pub mod old_service_gorums {
         pub fn node(
             &self,
             id: gorums_runtime::NodeId,
-        ) -> Result<OldServiceNode, gorums_runtime::errors::UnknownNode> {
-            self.0.node(id).map(OldServiceNode)
+        ) -> Result<NewServiceNode, gorums_runtime::errors::UnknownNode> {
+            self.0.node(id).map(NewServiceNode)
         }
 
         /// Returns a client for each node in the configuration.
-        pub fn nodes(&self) -> impl Iterator<Item = OldServiceNode> + '_ {
-            self.0.nodes().map(OldServiceNode)
+        pub fn nodes(&self) -> impl Iterator<Item = NewServiceNode> + '_ {
+            self.0.nodes().map(NewServiceNode)
         }
 
-        /// Calls `deprecated.OldService/Get` on every node; [`OldServiceQuorumSpec::get_qf`] computes the result.
+        /// Calls `deprecated.NewService/Get` on every node; [`NewServiceQuorumSpec::get_qf`] computes the result.
+        ///
+        /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn get(
             &self,
-            request: super::Apart,
+            request: super::New,
+            per_node: impl FnMut(
+                &super::New,
+                gorums_runtime::NodeId,
+            ) -> Option<super::New> + Send + 'static,
         ) -> gorums_runtime::QuorumCall<methods::Get, Q>
         where
-            Q: OldServiceQuorumSpec,
+            Q: NewServiceQuorumSpec,
         {
-            gorums_runtime::QuorumCall::new(&self.0, request)
+            gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
         }
     }
 
-    /// A client that calls the `deprecated.OldService` service on one node.
+    /// A client that calls the `deprecated.NewService` service on one node.
     #[derive(Clone, Debug)]
-    pub struct OldServiceNode(gorums_runtime::codegen::NodeCaller);
+    pub struct NewServiceNode(gorums_runtime::codegen::NodeCaller);
 
-    impl OldServiceNode {
+    impl NewServiceNode {
         /// Creates a client for `node`.
         pub fn new(node: gorums_runtime::Node) -> Self {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
@@ -772,18 +1059,26 @@ pub mod old_service_gorums {
         /// Returns a tonic client for this node. Use it for streaming methods.
         pub fn client(
             &self,
-        ) -> super::old_service_client::OldServiceClient<gorums_runtime::NodeChannel> {
-            super::old_service_client::OldServiceClient::new(self.0.as_node().channel())
+        ) -> super::new_service_client::NewServiceClient<gorums_runtime::NodeChannel> {
+            super::new_service_client::NewServiceClient::new(self.0.as_node().channel())
+        }
+
+        /// Calls `deprecated.NewService/Set` on the node.
+        pub fn set(
+            &self,
+            request: super::Old,
+        ) -> gorums_runtime::NodeCall<methods::Set> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
-    /// A [`OldServiceNode`] that can also call the methods that are meant for many nodes.
+    /// A [`NewServiceNode`] that can also call the methods that are meant for many nodes.
     #[derive(Clone, Debug)]
-    pub struct OldServiceHandle(OldServiceNode);
+    pub struct NewServiceHandle(NewServiceNode);
 
-    impl OldServiceHandle {
+    impl NewServiceHandle {
         /// Creates a handle for `node`.
-        pub fn new(node: OldServiceNode) -> Self {
+        pub fn new(node: NewServiceNode) -> Self {
             Self(node)
         }
 
@@ -792,158 +1087,179 @@ pub mod old_service_gorums {
             Self(self.0.with_options(options))
         }
 
-        /// Calls `deprecated.OldService/Get` on the node.
+        /// Calls `deprecated.NewService/Get` on the node.
         pub fn get(
             &self,
-            request: super::Apart,
+            request: super::New,
         ) -> gorums_runtime::NodeCall<methods::Get> {
             gorums_runtime::NodeCall::new(&self.0.0, request)
         }
     }
 
-    impl std::ops::Deref for OldServiceHandle {
-        type Target = OldServiceNode;
-        fn deref(&self) -> &OldServiceNode {
+    impl std::ops::Deref for NewServiceHandle {
+        type Target = NewServiceNode;
+        fn deref(&self) -> &NewServiceNode {
             &self.0
         }
     }
 
-    impl<Q> gorums_runtime::Each for OldServiceConfiguration<Q> {
-        type Handle = OldServiceHandle;
+    impl<Q> gorums_runtime::Each for NewServiceConfiguration<Q> {
+        type Handle = NewServiceHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/deprecated.OldService/each",
+            "/deprecated.NewService/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> OldServiceHandle = |
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NewServiceHandle = |
             node|
-        OldServiceHandle(OldServiceNode(node));
+        NewServiceHandle(NewServiceNode(node));
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0
         }
     }
 
-    /// The calls of the `deprecated.OldService` service as a trait.
+    /// The calls of the `deprecated.NewService` service as a trait.
     /// Code that is generic over it can be tested with a mock instead of replicas.
     ///
     /// A mock only needs to implement the methods that a test calls. The default implementations panic.
     #[allow(unused_variables)]
-    pub trait OldServiceCalls: Send + Sync {
+    pub trait NewServiceCalls: Send + Sync {
         /// Returns a handle that uses `options` for every call.
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
         where
             Self: Sized,
         {
-            gorums_runtime::codegen::not_mocked("OldServiceCalls::with_options")
+            gorums_runtime::codegen::not_mocked("NewServiceCalls::with_options")
         }
 
-        /// Calls [`OldServiceConfiguration::get`].
+        /// Calls [`NewServiceConfiguration::get`].
         fn get(
             &self,
-            request: super::Apart,
+            request: super::New,
+            per_node: impl FnMut(
+                &super::New,
+                gorums_runtime::NodeId,
+            ) -> Option<super::New> + Send + 'static,
         ) -> impl std::future::Future<
-            Output = Result<super::New, gorums_runtime::errors::QuorumCallError>,
+            Output = Result<super::Old, gorums_runtime::errors::QuorumCallError>,
         > + Send {
-            gorums_runtime::codegen::not_mocked_future("OldServiceCalls::get")
+            gorums_runtime::codegen::not_mocked_future("NewServiceCalls::get")
+        }
+
+        /// Calls [`NewServiceNode::set`] on `node`.
+        fn set(
+            &self,
+            node: gorums_runtime::NodeId,
+            request: super::Old,
+        ) -> impl std::future::Future<
+            Output = Result<super::Apart, gorums_runtime::errors::NodeError>,
+        > + Send {
+            gorums_runtime::codegen::not_mocked_future("NewServiceCalls::set")
         }
     }
 
-    impl<Q: OldServiceQuorumSpec> OldServiceCalls for OldServiceConfiguration<Q> {
+    impl<Q: NewServiceQuorumSpec> NewServiceCalls for NewServiceConfiguration<Q> {
         fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self::with_options(self, options)
         }
 
         fn get(
             &self,
-            request: super::Apart,
+            request: super::New,
+            per_node: impl FnMut(
+                &super::New,
+                gorums_runtime::NodeId,
+            ) -> Option<super::New> + Send + 'static,
         ) -> impl std::future::Future<
-            Output = Result<super::New, gorums_runtime::errors::QuorumCallError>,
+            Output = Result<super::Old, gorums_runtime::errors::QuorumCallError>,
         > + Send {
-            std::future::IntoFuture::into_future(Self::get(self, request))
+            std::future::IntoFuture::into_future(Self::get(self, request, per_node))
+        }
+
+        fn set(
+            &self,
+            node: gorums_runtime::NodeId,
+            request: super::Old,
+        ) -> impl std::future::Future<
+            Output = Result<super::Apart, gorums_runtime::errors::NodeError>,
+        > + Send {
+            let call = self.node(node).map(|node| node.set(request));
+            async move { call?.await }
         }
     }
 
-    /// The request handlers of a `deprecated.OldService` replica.
+    /// The request handlers of a `deprecated.NewService` replica.
     ///
     /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
-    pub trait OldServiceReplica: Send + Sync + 'static {
-        /// Handles `deprecated.OldService/Get`.
+    pub trait NewServiceReplica: Send + Sync + 'static {
+        /// Handles `deprecated.NewService/Get`.
         fn get(
             &self,
             ctx: &gorums_runtime::Context,
-            request: super::Apart,
+            request: super::New,
         ) -> impl std::future::Future<
-            Output = Result<super::New, gorums_runtime::tonic::Status>,
+            Output = Result<super::Old, gorums_runtime::tonic::Status>,
         > + Send;
 
-        /// Handles `deprecated.OldService/Watch`.
-        ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
-        fn watch(
+        /// Handles `deprecated.NewService/Set`.
+        fn set(
             &self,
             ctx: &gorums_runtime::Context,
-            request: super::Apart,
-            replies: gorums_runtime::ReplySink<super::New>,
+            request: super::Old,
         ) -> impl std::future::Future<
-            Output = Result<(), gorums_runtime::tonic::Status>,
+            Output = Result<super::Apart, gorums_runtime::tonic::Status>,
         > + Send;
     }
 
-    /// The marker type of the `deprecated.OldService` service.
+    /// The marker type of the `deprecated.NewService` service.
     #[derive(Clone, Copy, Debug)]
-    pub struct OldServiceService;
+    pub struct NewServiceService;
 
-    impl gorums_runtime::server::ServiceName for OldServiceService {
-        const NAME: &'static str = "deprecated.OldService";
+    impl gorums_runtime::server::ServiceName for NewServiceService {
+        const NAME: &'static str = "deprecated.NewService";
     }
 
-    impl<T: OldServiceReplica> gorums_runtime::codegen::Serve<T> for OldServiceService {
+    impl<T: NewServiceReplica> gorums_runtime::codegen::Serve<T> for NewServiceService {
         fn add_handlers(handlers: &mut gorums_runtime::codegen::Handlers<T>) {
-            handlers
-                .unary(methods::Get, T::get)
-                .server_streaming(methods::Watch, T::watch);
+            handlers.unary(methods::Get, T::get).unary(methods::Set, T::set);
         }
     }
 
-    /// Wraps a [`OldServiceReplica`] so that it can be added to a server.
-    pub type OldServiceReplicaServer = gorums_runtime::server::ReplicaServer<
-        OldServiceService,
+    /// Wraps a [`NewServiceReplica`] so that it can be added to a server.
+    pub type NewServiceReplicaServer = gorums_runtime::server::ReplicaServer<
+        NewServiceService,
     >;
 
     /// Marker types for the service's methods.
     pub mod methods {
-        /// `deprecated.OldService/Get`
+        /// `deprecated.NewService/Get`
         #[derive(Clone, Copy, Debug)]
         pub struct Get;
 
-        /// `deprecated.OldService/Watch`
+        /// `deprecated.NewService/Set`
         #[derive(Clone, Copy, Debug)]
-        pub struct Watch;
+        pub struct Set;
     }
 
     impl gorums_runtime::Method for methods::Get {
-        type Request = super::Apart;
-        type Reply = super::New;
-        const PATH: &'static str = "/deprecated.OldService/Get";
+        type Request = super::New;
+        type Reply = super::Old;
+        const PATH: &'static str = "/deprecated.NewService/Get";
     }
 
-    impl<Q: OldServiceQuorumSpec> gorums_runtime::calls::Decide<Q> for methods::Get {
-        type Output = super::New;
+    impl<Q: NewServiceQuorumSpec> gorums_runtime::calls::Decide<Q> for methods::Get {
+        type Output = super::Old;
         fn decide(
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
-            tally.spec.get_qf(tally.replies)
+            tally.spec.get_qf(tally.request, tally.replies)
         }
     }
 
-    impl gorums_runtime::Method for methods::Watch {
-        type Request = super::Apart;
-        type Reply = super::New;
-        const PATH: &'static str = "/deprecated.OldService/Watch";
-        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                Self::PATH,
-            )
-            .with_reply_stream();
+    impl gorums_runtime::Method for methods::Set {
+        type Request = super::Old;
+        type Reply = super::Apart;
+        const PATH: &'static str = "/deprecated.NewService/Set";
     }
 }
 
@@ -1337,338 +1653,5 @@ pub mod new_service_server {
 
     impl<T> tonic::server::NamedService for NewServiceServer<T> {
         const NAME: &'static str = SERVICE_NAME;
-    }
-}
-
-/// Quorum calls and single-node calls for the `deprecated.NewService` service.
-pub mod new_service_gorums {
-    #![allow(dead_code, deprecated)]
-
-    /// The quorum functions of the `deprecated.NewService` service.
-    ///
-    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
-    /// the result of the call, or `None` to wait for more replies.
-    #[diagnostic::on_unimplemented(
-        message = "`{Self}` has no quorum functions for the service `deprecated.NewService`",
-        label = "this needs a `NewServiceQuorumSpec`",
-        note = "add one with `with_spec`: `NewServiceConfiguration::new(members).with_spec(spec)`"
-    )]
-    pub trait NewServiceQuorumSpec: Send + Sync + 'static {
-        /// Computes the result of [`NewServiceConfiguration::get`].
-        fn get_qf(
-            &self,
-            request: &super::New,
-            replies: &mut gorums_runtime::Replies<super::Old>,
-        ) -> Option<super::Old>;
-    }
-
-    /// A client that calls the `deprecated.NewService` service on a set of nodes.
-    pub struct NewServiceConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
-
-    impl<Q> Clone for NewServiceConfiguration<Q> {
-        fn clone(&self) -> Self {
-            Self(self.0.clone())
-        }
-    }
-
-    impl<Q> std::fmt::Debug for NewServiceConfiguration<Q> {
-        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-            f.debug_tuple("NewServiceConfiguration").field(&self.0).finish()
-        }
-    }
-
-    impl NewServiceConfiguration {
-        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
-        /// with a quorum function also require [`with_spec`](Self::with_spec).
-        pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
-            Self(gorums_runtime::codegen::Caller::new(members, ()))
-        }
-    }
-
-    impl<Q> NewServiceConfiguration<Q> {
-        /// Returns a client that uses the quorum functions of `spec`, which implements [`NewServiceQuorumSpec`].
-        pub fn with_spec<S>(&self, spec: S) -> NewServiceConfiguration<S> {
-            NewServiceConfiguration(self.0.with_spec(spec))
-        }
-
-        /// Returns the quorum spec.
-        pub fn spec(&self) -> &Q {
-            self.0.spec()
-        }
-
-        /// Returns a client that uses `options` for every call, in place of the current options.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Returns the current set of nodes.
-        pub fn configuration(&self) -> gorums_runtime::Configuration {
-            self.0.configuration()
-        }
-
-        /// Returns a client for the node with this id.
-        ///
-        /// # Errors
-        ///
-        /// Returns an error if the node is not in the configuration.
-        pub fn node(
-            &self,
-            id: gorums_runtime::NodeId,
-        ) -> Result<NewServiceNode, gorums_runtime::errors::UnknownNode> {
-            self.0.node(id).map(NewServiceNode)
-        }
-
-        /// Returns a client for each node in the configuration.
-        pub fn nodes(&self) -> impl Iterator<Item = NewServiceNode> + '_ {
-            self.0.nodes().map(NewServiceNode)
-        }
-
-        /// Calls `deprecated.NewService/Get` on every node; [`NewServiceQuorumSpec::get_qf`] computes the result.
-        ///
-        /// `per_node` returns the request for each node, or `None` to skip the node.
-        pub fn get(
-            &self,
-            request: super::New,
-            per_node: impl FnMut(
-                &super::New,
-                gorums_runtime::NodeId,
-            ) -> Option<super::New> + Send + 'static,
-        ) -> gorums_runtime::QuorumCall<methods::Get, Q>
-        where
-            Q: NewServiceQuorumSpec,
-        {
-            gorums_runtime::QuorumCall::per_node(&self.0, request, per_node)
-        }
-    }
-
-    /// A client that calls the `deprecated.NewService` service on one node.
-    #[derive(Clone, Debug)]
-    pub struct NewServiceNode(gorums_runtime::codegen::NodeCaller);
-
-    impl NewServiceNode {
-        /// Creates a client for `node`.
-        pub fn new(node: gorums_runtime::Node) -> Self {
-            Self(gorums_runtime::codegen::NodeCaller::new(node))
-        }
-
-        /// Returns a client that uses `options` for every call, in place of the current options.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Returns the underlying node.
-        pub fn as_node(&self) -> &gorums_runtime::Node {
-            self.0.as_node()
-        }
-
-        /// Returns the node's id.
-        pub fn id(&self) -> gorums_runtime::NodeId {
-            self.0.as_node().id()
-        }
-
-        /// Returns a tonic client for this node. Use it for streaming methods.
-        pub fn client(
-            &self,
-        ) -> super::new_service_client::NewServiceClient<gorums_runtime::NodeChannel> {
-            super::new_service_client::NewServiceClient::new(self.0.as_node().channel())
-        }
-
-        /// Calls `deprecated.NewService/Set` on the node.
-        pub fn set(
-            &self,
-            request: super::Old,
-        ) -> gorums_runtime::NodeCall<methods::Set> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// A [`NewServiceNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct NewServiceHandle(NewServiceNode);
-
-    impl NewServiceHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: NewServiceNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call, in place of the current options.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `deprecated.NewService/Get` on the node.
-        pub fn get(
-            &self,
-            request: super::New,
-        ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for NewServiceHandle {
-        type Target = NewServiceNode;
-        fn deref(&self) -> &NewServiceNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for NewServiceConfiguration<Q> {
-        type Handle = NewServiceHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/deprecated.NewService/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NewServiceHandle = |
-            node|
-        NewServiceHandle(NewServiceNode(node));
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
-        }
-    }
-
-    /// The calls of the `deprecated.NewService` service as a trait.
-    /// Code that is generic over it can be tested with a mock instead of replicas.
-    ///
-    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
-    #[allow(unused_variables)]
-    pub trait NewServiceCalls: Send + Sync {
-        /// Returns a handle that uses `options` for every call.
-        fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
-        where
-            Self: Sized,
-        {
-            gorums_runtime::codegen::not_mocked("NewServiceCalls::with_options")
-        }
-
-        /// Calls [`NewServiceConfiguration::get`].
-        fn get(
-            &self,
-            request: super::New,
-            per_node: impl FnMut(
-                &super::New,
-                gorums_runtime::NodeId,
-            ) -> Option<super::New> + Send + 'static,
-        ) -> impl std::future::Future<
-            Output = Result<super::Old, gorums_runtime::errors::QuorumCallError>,
-        > + Send {
-            gorums_runtime::codegen::not_mocked_future("NewServiceCalls::get")
-        }
-
-        /// Calls [`NewServiceNode::set`] on `node`.
-        fn set(
-            &self,
-            node: gorums_runtime::NodeId,
-            request: super::Old,
-        ) -> impl std::future::Future<
-            Output = Result<super::Apart, gorums_runtime::errors::NodeError>,
-        > + Send {
-            gorums_runtime::codegen::not_mocked_future("NewServiceCalls::set")
-        }
-    }
-
-    impl<Q: NewServiceQuorumSpec> NewServiceCalls for NewServiceConfiguration<Q> {
-        fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self::with_options(self, options)
-        }
-
-        fn get(
-            &self,
-            request: super::New,
-            per_node: impl FnMut(
-                &super::New,
-                gorums_runtime::NodeId,
-            ) -> Option<super::New> + Send + 'static,
-        ) -> impl std::future::Future<
-            Output = Result<super::Old, gorums_runtime::errors::QuorumCallError>,
-        > + Send {
-            std::future::IntoFuture::into_future(Self::get(self, request, per_node))
-        }
-
-        fn set(
-            &self,
-            node: gorums_runtime::NodeId,
-            request: super::Old,
-        ) -> impl std::future::Future<
-            Output = Result<super::Apart, gorums_runtime::errors::NodeError>,
-        > + Send {
-            let call = self.node(node).map(|node| node.set(request));
-            async move { call?.await }
-        }
-    }
-
-    /// The request handlers of a `deprecated.NewService` replica.
-    ///
-    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
-    pub trait NewServiceReplica: Send + Sync + 'static {
-        /// Handles `deprecated.NewService/Get`.
-        fn get(
-            &self,
-            ctx: &gorums_runtime::Context,
-            request: super::New,
-        ) -> impl std::future::Future<
-            Output = Result<super::Old, gorums_runtime::tonic::Status>,
-        > + Send;
-
-        /// Handles `deprecated.NewService/Set`.
-        fn set(
-            &self,
-            ctx: &gorums_runtime::Context,
-            request: super::Old,
-        ) -> impl std::future::Future<
-            Output = Result<super::Apart, gorums_runtime::tonic::Status>,
-        > + Send;
-    }
-
-    /// The marker type of the `deprecated.NewService` service.
-    #[derive(Clone, Copy, Debug)]
-    pub struct NewServiceService;
-
-    impl gorums_runtime::server::ServiceName for NewServiceService {
-        const NAME: &'static str = "deprecated.NewService";
-    }
-
-    impl<T: NewServiceReplica> gorums_runtime::codegen::Serve<T> for NewServiceService {
-        fn add_handlers(handlers: &mut gorums_runtime::codegen::Handlers<T>) {
-            handlers.unary(methods::Get, T::get).unary(methods::Set, T::set);
-        }
-    }
-
-    /// Wraps a [`NewServiceReplica`] so that it can be added to a server.
-    pub type NewServiceReplicaServer = gorums_runtime::server::ReplicaServer<
-        NewServiceService,
-    >;
-
-    /// Marker types for the service's methods.
-    pub mod methods {
-        /// `deprecated.NewService/Get`
-        #[derive(Clone, Copy, Debug)]
-        pub struct Get;
-
-        /// `deprecated.NewService/Set`
-        #[derive(Clone, Copy, Debug)]
-        pub struct Set;
-    }
-
-    impl gorums_runtime::Method for methods::Get {
-        type Request = super::New;
-        type Reply = super::Old;
-        const PATH: &'static str = "/deprecated.NewService/Get";
-    }
-
-    impl<Q: NewServiceQuorumSpec> gorums_runtime::calls::Decide<Q> for methods::Get {
-        type Output = super::Old;
-        fn decide(
-            tally: gorums_runtime::calls::Tally<'_, Self, Q>,
-        ) -> Option<Self::Output> {
-            tally.spec.get_qf(tally.request, tally.replies)
-        }
-    }
-
-    impl gorums_runtime::Method for methods::Set {
-        type Request = super::Old;
-        type Reply = super::Apart;
-        const PATH: &'static str = "/deprecated.NewService/Set";
     }
 }

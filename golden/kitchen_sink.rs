@@ -2,93 +2,78 @@
 
 /// A message with
 /// everything.
+#[allow(missing_docs)]
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Everything {
-    /// Field `maybe`, number 1.
     #[prost(int32, optional, tag = "1")]
     pub maybe: ::core::option::Option<i32>,
-    /// Field `names`, number 2.
     #[prost(string, repeated, tag = "2")]
     pub names: ::gorums_runtime::prost::alloc::vec::Vec<
         ::gorums_runtime::prost::alloc::string::String,
     >,
-    /// Field `inners`, number 3.
     #[prost(map = "string, message", tag = "3")]
     pub inners: ::std::collections::HashMap<
         ::gorums_runtime::prost::alloc::string::String,
         everything::Inner,
     >,
-    /// Field `colors`, number 4.
     #[prost(map = "int32, enumeration(Color)", tag = "4")]
     pub colors: ::std::collections::HashMap<i32, i32>,
-    /// Field `single`, number 10.
     #[prost(message, optional, tag = "10")]
     pub single: ::core::option::Option<everything::Inner>,
-    /// Field `recursive`, number 11.
     #[prost(message, optional, boxed, tag = "11")]
     pub recursive: ::core::option::Option<
         ::gorums_runtime::prost::alloc::boxed::Box<Everything>,
     >,
-    /// Field `time`, number 12.
     #[prost(message, optional, tag = "12")]
     pub time: ::core::option::Option<::gorums_runtime::prost_types::Timestamp>,
-    /// Field `duration`, number 13.
     #[prost(message, optional, tag = "13")]
     pub duration: ::core::option::Option<::gorums_runtime::prost_types::Duration>,
-    /// Field `any`, number 14.
     #[prost(message, optional, tag = "14")]
     pub any: ::core::option::Option<::gorums_runtime::prost_types::Any>,
-    /// Field `structure`, number 15.
     #[prost(message, optional, tag = "15")]
     pub structure: ::core::option::Option<::gorums_runtime::prost_types::Struct>,
-    /// Field `wrapped`, number 16.
     #[prost(message, optional, tag = "16")]
     pub wrapped: ::core::option::Option<::gorums_runtime::prost::alloc::string::String>,
-    /// Field `empty`, number 17.
     #[prost(message, optional, tag = "17")]
     pub empty: ::core::option::Option<()>,
-    /// Field `content`, number 18.
     #[prost(bytes = "vec", tag = "18")]
     pub content: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
-    /// Field `number`, number 19.
     #[prost(double, tag = "19")]
     pub number: f64,
-    /// Field `old`, number 20.
     #[deprecated]
     #[prost(string, tag = "20")]
     pub old: ::gorums_runtime::prost::alloc::string::String,
-    /// Oneof `choice` of message `kitchen_sink.Everything`.
+    #[allow(missing_docs)]
     #[prost(oneof = "everything::Choice", tags = "5, 6, 7")]
     pub choice: ::core::option::Option<everything::Choice>,
     /// Either of two.
+    #[allow(missing_docs)]
     #[prost(oneof = "everything::Documented", tags = "8, 9")]
     pub documented: ::core::option::Option<everything::Documented>,
 }
 
 /// Nested message and enum types in `Everything`.
 pub mod everything {
-    /// Message `kitchen_sink.Everything.Inner`.
+    #[allow(missing_docs)]
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     pub struct Inner {
-        /// Field `deepest`, number 1.
         #[prost(message, optional, tag = "1")]
         pub deepest: ::core::option::Option<inner::Deepest>,
     }
 
     /// Nested message and enum types in `Inner`.
     pub mod inner {
-        /// Message `kitchen_sink.Everything.Inner.Deepest`.
+        #[allow(missing_docs)]
         #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
         #[prost(prost_path = "::gorums_runtime::prost")]
         pub struct Deepest {
-            /// Field `level`, number 1.
             #[prost(enumeration = "Level", tag = "1")]
             pub level: i32,
         }
 
-        /// Enum `kitchen_sink.Everything.Inner.Level`.
+        #[allow(missing_docs)]
         #[derive(
             Clone,
             Copy,
@@ -103,7 +88,6 @@ pub mod everything {
         #[prost(prost_path = "::gorums_runtime::prost")]
         #[repr(i32)]
         pub enum Level {
-            /// Value `LEVEL_LOW`, number 0.
             Low = 0,
             /// The highest.
             High = 1,
@@ -132,30 +116,28 @@ pub mod everything {
         }
     }
 
-    /// Oneof `choice` of message `kitchen_sink.Everything`.
+    #[allow(missing_docs)]
     #[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Oneof)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     #[allow(clippy::large_enum_variant)]
     pub enum Choice {
-        /// Field `text`, number 5.
         #[prost(string, tag = "5")]
         Text(::gorums_runtime::prost::alloc::string::String),
         /// Comes after.
         #[prost(message, tag = "6")]
         Inner(Inner),
-        /// Field `color`, number 7.
         #[prost(enumeration = "super::Color", tag = "7")]
         Color(i32),
     }
 
     /// Either of two.
+    #[allow(missing_docs)]
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Oneof)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     pub enum Documented {
         /// The first.
         #[prost(bool, tag = "8")]
         First(bool),
-        /// Field `second`, number 9.
         #[prost(bool, tag = "9")]
         Second(bool),
     }
@@ -177,18 +159,18 @@ pub mod everything {
 /// ```text
 /// more code
 /// ```
+#[allow(missing_docs)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Commented {
     /// After the field.
     #[prost(int32, tag = "1")]
     pub x: i32,
-    /// Field `y`, number 2.
     #[prost(int32, tag = "2")]
     pub y: i32,
 }
 
-/// Enum `kitchen_sink.Color`.
+#[allow(missing_docs)]
 #[derive(
     Clone,
     Copy,
@@ -203,11 +185,8 @@ pub struct Commented {
 #[prost(prost_path = "::gorums_runtime::prost")]
 #[repr(i32)]
 pub enum Color {
-    /// Value `COLOR_RED`, number 0.
     Red = 0,
-    /// Value `COLOR_GREEN`, number 1.
     Green = 1,
-    /// Value `COLOR_OLD`, number 2.
     #[deprecated]
     Old = 2,
 }

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use protoc_gen_gorums_rs::Parameters;
 
 use crate::error::Error;
 use crate::merge::{self, Call};
-use crate::output;
 use crate::source::{Compiler, Descriptors, Input, PROTOC_INCLUDE, below, located};
 
 /// A builder that configures code generation.
@@ -90,8 +90,9 @@ impl Builder {
     /// Compiles `protos` and their imports, and writes one Rust file per package. Imports are resolved against the
     /// `includes` directories. Unchanged output files are not rewritten.
     ///
-    /// If an earlier call in this process wrote other files of the same package to the same directory, the output covers
-    /// both calls. This requires equal parameters; see [`Error::Overwrite`].
+    /// If an earlier call in this process wrote to one of the same files, the output covers both calls. With different
+    /// parameters, this call overwrites the file instead, and warns if that drops an item. Warnings about the parameters
+    /// are printed when the thread ends, because a path may match in a later call.
     ///
     /// With a [`descriptor_set`](Self::descriptor_set), all packages in it are generated, and cargo only watches
     /// `protos` and `includes`.
@@ -131,19 +132,11 @@ impl Builder {
         let descriptors = input.descriptors()?;
         self.watch(&imports(&descriptors, &includes));
 
-        let files = protoc_gen_gorums_rs::generate_with_warnings(
-            &descriptors.files,
-            &descriptors.names,
-            &self.parameters,
-            output::warn,
-        )?;
-        let call = Call {
-            input,
-            parameters: self.parameters.clone(),
-        };
-        merge::write(&out_dir, &call, files)?;
+        let call = Arc::new(Call::new(input, descriptors, &self.parameters)?);
+        merge::warn_at_exit(&call);
+        merge::write_code(&out_dir, &call)?;
         match &self.descriptor_set_out {
-            Some(file) => output::write_file(&out_dir.join(file), &descriptors.set),
+            Some(file) => merge::write_descriptor_set(&out_dir.join(file), &call),
             None => Ok(()),
         }
     }

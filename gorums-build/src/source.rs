@@ -29,8 +29,6 @@ const NO_INCLUDE_FILES: &str = "protoc cannot find its include files; install th
 /// The compiled .proto files, including all imports.
 #[derive(Debug)]
 pub(crate) struct Descriptors {
-    /// The `FileDescriptorSet`, encoded.
-    pub(crate) set: Vec<u8>,
     /// Each file's `FileDescriptorProto`, encoded.
     pub(crate) files: Vec<Vec<u8>>,
     /// The files' names, in the same order.
@@ -222,14 +220,12 @@ fn decode(set: Vec<u8>) -> Result<Descriptors, DecodeError> {
     let files = protoc_gen_gorums_rs::split_descriptor_set(&set)?;
     let name = |file: &Vec<u8>| FileName::decode(file.as_slice()).map(|file| file.name);
     let names = files.iter().map(name).collect::<Result<_, _>>()?;
-    let set = FileSet {
-        file: files.clone(),
-    };
-    Ok(Descriptors {
-        set: set.encode_to_vec(),
-        files,
-        names,
-    })
+    Ok(Descriptors { files, names })
+}
+
+/// Returns the encoded `FileDescriptorSet` of the encoded `files`.
+pub(crate) fn encode_set(files: Vec<Vec<u8>>) -> Vec<u8> {
+    FileSet { file: files }.encode_to_vec()
 }
 
 /// `google.protobuf.FileDescriptorSet`. Decoded files would lose the extensions in options.

@@ -1,7 +1,6 @@
-//! Tests for unusual input files, and for several calls that share an output directory.
+//! Tests for unusual input files.
 
 use std::fs;
-use std::process::Command;
 
 use gorums_build::{Builder, Compiler, Error, Parameters};
 use tempfile::TempDir;
@@ -173,79 +172,70 @@ fn protox_limits_the_nesting_depth() {
     }
 }
 
-fn three_services() -> Project {
-    ["a", "b", "c"]
-        .into_iter()
-        .fold(Project::new(), |project, name| {
-            let body = format!(
-                "message M{name} {{}} service {name} {{ rpc Get(M{name}) returns (M{name}); }}"
-            );
-            project.proto(&format!("{name}.proto"), body)
-        })
+#[test]
+fn own_option_can_have_the_former_number_of_lane() {
+    let proto = "import 'gorums.proto'; import 'google/protobuf/descriptor.proto';
+        extend google.protobuf.MethodOptions { optional string owner = 150013; }
+        message M {}
+        service S { rpc Get(M) returns (M) { option (owner) = 'ops'; option (gorums.lane) = 'bulk'; } }";
+    let code = Project::new().proto("a.proto", proto).code();
+    assert!(code.contains(r#"with_lane("bulk")"#), "{code}");
+    assert!(!code.contains(r#""ops""#), "{code}");
 }
 
 #[test]
-fn calls_for_one_package_are_merged() {
-    let imports = "import 'a.proto'; import 'b.proto'; import 'c.proto';";
-    let together = three_services()
-        .proto("all.proto", imports)
-        .compile(protox(), "all.proto")
-        .unwrap();
-    for builder in compilers() {
-        let project = three_services();
-        let [.., third, repeated] = ["b.proto", "a.proto", "c.proto", "b.proto"]
-            .map(|name| project.compile(builder.clone(), name).unwrap());
-        assert_eq!(third, together);
-        assert_eq!(repeated, together);
-    }
-}
-
-#[test]
-fn call_with_other_parameters_cannot_drop_a_service() {
-    let project = three_services();
-    let other = protox().parameters(Parameters::new().client(false));
-    let first = project.compile(other, "b.proto").unwrap();
-    project.assert_error(protox(), "drops `pub mod b_gorums`");
-    assert_eq!(
-        fs::read_to_string(project.0.path().join("p.rs")).unwrap(),
-        first
-    );
-}
-
-#[test]
-fn recompiling_an_edited_file_replaces_its_code() {
-    let project = three_services();
-    assert!(project.code().contains("a_gorums"));
-    assert!(
-        !project
-            .proto("a.proto", "message M {}")
-            .code()
-            .contains("a_gorums")
-    );
-}
-
-#[test]
-fn warnings_reach_cargo() {
-    const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
-    if std::env::var_os(CHILD).is_some() {
-        let project = three_services().proto("types.proto", "message Lost {}");
-        let typo = protox().parameters(Parameters::new().bytes(".p.Mesage"));
-        project.compile(typo, "types.proto").unwrap();
-        project.compile(protox(), "a.proto").unwrap();
-        return;
-    }
-    let output = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "warnings_reach_cargo", "--nocapture"])
-        .envs([(CHILD, "1"), ("OUT_DIR", "unused")])
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{output:?}");
-    let stdout = String::from_utf8_lossy(&output.stdout);
-    for expected in [
-        "cargo:warning=parameter `bytes`: `.p.Mesage` matches no bytes field",
-        "cargo:warning=overwriting ",
-        "drops `pub struct Lost`",
+fn only_wrappers_map_to_primitive_types() {
+    for (rust, fields, is_accepted) in [
+        ("u64", "optional uint64 n = 1;", true),
+        ("u64", "optional uint32 n = 1;", true),
+        ("()", "", true),
+        ("::std::string::String", "optional string s = 1;", true),
+        ("crate::string::String", "optional int32 n = 1;", true),
+        ("()", "optional bool b = 1;", false),
+        (
+            "u64",
+            "optional uint64 n = 1; optional uint64 m = 2;",
+            false,
+        ),
+        ("u64", "optional uint64 n = 2;", false),
+        ("u64", "repeated uint64 n = 1;", false),
+        ("u64", "required uint64 n = 1;", false),
+        ("u64", "optional uint64 n = 1 [default = 7];", false),
+        ("u64", "oneof o { uint64 n = 1; }", false),
+        ("u32", "optional uint64 n = 1;", false),
+        ("i64", "optional sint64 n = 1;", false),
+        ("::core::primitive::u64", "optional string s = 1;", false),
+        ("::std::string::String", "optional bytes b = 1;", false),
+        ("::prost::bytes::Bytes", "optional bytes b = 2;", false),
     ] {
-        assert!(stdout.contains(expected), "{stdout}");
+        let proto = format!("message W {{ {fields} }} message M {{ optional W w = 1; }}");
+        let builder = protox().parameters(Parameters::new().extern_path(".p.W", rust));
+        match Project::new()
+            .proto("a.proto", proto)
+            .compile(builder, "a.proto")
+        {
+            Ok(_) => assert!(is_accepted, "{rust}: {fields}"),
+            Err(error) => {
+                let is_explained = error.to_string().contains("would lose data");
+                assert!(!is_accepted && is_explained, "{rust}: {fields}: {error}");
+            }
+        }
+    }
+}
+
+#[test]
+fn most_specific_extern_traits_win_in_any_order() {
+    let proto = "message Id {} message M { optional Id id = 1; }";
+    let project = Project::new().proto("a.proto", proto);
+    for (specific, general) in [(".p.Id", "."), (".p", "."), ("Id", ".p"), (".p.Id", "Id")] {
+        let (specific, general) = ((specific, "none"), (general, "Copy+Eq+Hash"));
+        for [first, second] in [[specific, general], [general, specific]] {
+            let parameters = Parameters::new()
+                .extern_path(".p.Id", "crate::Id")
+                .extern_traits(first.0, first.1)
+                .extern_traits(second.0, second.1);
+            let code = project.compile(protox().parameters(parameters), "a.proto");
+            assert!(!code.unwrap().contains("Copy"), "{first:?} {second:?}");
+        }
     }
 }

@@ -3,16 +3,17 @@
 use prost_types::MethodDescriptorProto;
 
 use crate::cargo_crate::{self, Features, feature_name};
-use crate::check::{check, unmatched_paths};
-use crate::descriptor::{Source, Sources};
+use crate::check::{Coverage, check};
+use crate::descriptor::Sources;
 use crate::docs::{self, Deprecated, Docs};
 use crate::lower::{Aliases, lower};
 use crate::messages;
 use crate::model::{self, Package, Service};
-use crate::output::{self, GeneratedFile, Included};
+use crate::output::{self, Cache, GeneratedFile, Included};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
+use crate::unit::Unit;
 
 /// Generates the code for `files_to_generate`: one file for each of their packages, sorted by name.
 ///
@@ -41,47 +42,28 @@ pub fn generate_with_warnings<B: AsRef<[u8]>>(
     parameters: &Parameters,
     warn: impl FnMut(Problem),
 ) -> Result<Vec<GeneratedFile>, Problems> {
-    let wrong: Problems = parameters
-        .check()
-        .iter()
-        .map(|error| Problem::new(error.to_string()))
-        .collect();
-    wrong.into_result()?;
-    let sources = Sources::decode(files, files_to_generate)?;
-    let unmatched = unmatched_paths(&sources, parameters).into_iter();
-    unmatched
-        .chain(empty_input(&sources, parameters))
+    generate_part(files, files_to_generate, parameters, Coverage::Whole, warn)
+}
+
+/// Like [`generate_with_warnings`], for a run that may see only a part of the input.
+pub(crate) fn generate_part<B: AsRef<[u8]>>(
+    files: &[B],
+    files_to_generate: &[String],
+    parameters: &Parameters,
+    coverage: Coverage,
+    warn: impl FnMut(Problem),
+) -> Result<Vec<GeneratedFile>, Problems> {
+    let unit = Unit::new(files, files_to_generate, parameters)?;
+    Unit::warnings_for(&[&unit], coverage)
+        .into_iter()
         .for_each(warn);
-    generate_sources(&sources, parameters).map_err(|mut problems| {
-        problems.sort(sources.iter().map(Source::name));
-        problems
-    })
+    unit.generate()
 }
 
-/// Returns a warning if the input declares nothing. protoc reads a file that way if a comment never ends.
-fn empty_input(sources: &Sources, parameters: &Parameters) -> Option<Problem> {
-    let files: Vec<_> = sources
-        .packages(parameters)
-        .into_values()
-        .flatten()
-        .collect();
-    let is_empty = files.iter().all(|Source { proto, .. }| {
-        proto.message_type.is_empty()
-            && proto.enum_type.is_empty()
-            && proto.service.is_empty()
-            && proto.extension.is_empty()
-            && proto.public_dependency.is_empty()
-    });
-    let text = "no messages, enums or services found; if the file has CR-only line endings, convert them to LF";
-    files
-        .first()
-        .filter(|_| is_empty)
-        .map(|file| Problem::in_file(file.name(), text))
-}
-
-fn generate_sources(
+pub(crate) fn generate_sources(
     sources: &Sources,
     parameters: &Parameters,
+    cache: &Cache,
 ) -> Result<Vec<GeneratedFile>, Problems> {
     let mut problems = Problems::default();
     let mut of_messages = Problems::default();
@@ -133,7 +115,7 @@ fn generate_sources(
     let mut files = Vec::new();
     let mut written = Vec::new();
     for package in &packages {
-        match output::package_file(package, &generated, &deprecated, parameters) {
+        match output::package_file(package, &generated, &deprecated, parameters, cache) {
             Ok(Some(file)) => {
                 written.push((package, file.name.clone()));
                 files.push(file);
@@ -336,6 +318,30 @@ mod tests {
         assert_eq!(errors(&parameters), "");
         let parameters = parameters.compile_well_known_types(true);
         assert_eq!(errors(&parameters), clash("google", "google"));
+    }
+
+    #[test]
+    fn run_on_a_part_of_the_input_warns_only_about_its_own_types() {
+        let files = [file("a.proto", "a", &["M"]).encode_to_vec()];
+        for (path, warns) in [
+            (".a.M.dta", true),
+            (".a.M", true),
+            (".a.N.data", false),
+            (".b", false),
+            ("M.data", false),
+        ] {
+            let (parameters, mut warnings) = (Parameters::new().bytes(path), 0);
+            let warn = |_| warnings += 1;
+            generate_part(
+                &files,
+                &["a.proto".to_owned()],
+                &parameters,
+                Coverage::Part,
+                warn,
+            )
+            .unwrap();
+            assert_eq!(warnings, usize::from(warns), "{path}");
+        }
     }
 
     #[test]

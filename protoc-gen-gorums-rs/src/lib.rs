@@ -34,6 +34,7 @@ mod problem;
 mod problems;
 #[cfg(test)]
 mod testing;
+mod unit;
 
 pub use descriptor::split_descriptor_set;
 pub use generate::{generate, generate_with_warnings};
@@ -42,6 +43,9 @@ pub use parameters::{ParameterError, ParameterErrors, Parameters};
 pub use plugin::{RequestError, respond};
 pub use problem::Problem;
 pub use problems::Problems;
+// For gorums-build, and not part of the stable API.
+#[doc(hidden)]
+pub use unit::{MergeError, Unit};
 
 /// The contents of `gorums.proto`, which declares the method options.
 pub const GORUMS_PROTO: &str = include_str!("../proto/gorums.proto");

@@ -7,8 +7,9 @@ use prost_types::compiler::CodeGeneratorResponse;
 use prost_types::compiler::code_generator_response::File;
 use thiserror::Error;
 
+use crate::check::Coverage;
 use crate::descriptor::mirror;
-use crate::generate::generate_with_warnings;
+use crate::generate::generate_part;
 use crate::lower::{MAXIMUM_EDITION, MINIMUM_EDITION};
 use crate::output::GeneratedFile;
 use crate::parameters::Parameters;
@@ -92,10 +93,16 @@ fn mark(files: &mut Vec<GeneratedFile>, protos: &[String]) {
 fn answer(request: &mirror::Request) -> Result<Vec<GeneratedFile>, String> {
     let parameters = Parameters::parse(&request.parameter).map_err(|errors| errors.to_string())?;
     let warn = |warning| eprintln!("protoc-gen-rust-gorums: warning: {warning}");
-    generate_with_warnings(
+    // By default, buf runs the plugin once per directory.
+    let coverage = match request.compiler_version {
+        Some(_) => Coverage::Whole,
+        None => Coverage::Part,
+    };
+    generate_part(
         &request.proto_file,
         &request.file_to_generate,
         &parameters,
+        coverage,
         warn,
     )
     .map_err(|problems| problems.to_string())

@@ -10,15 +10,17 @@ mod references;
 mod required;
 mod scope;
 mod services;
+mod wrappers;
 
 use prost_types::FileDescriptorProto;
 
-use crate::descriptor::Sources;
+use crate::descriptor::{Source, Sources};
 use crate::model::Package;
 use crate::parameters::Parameters;
+use crate::problem::Problem;
 use crate::problems::Problems;
 
-pub(crate) use paths::unmatched_paths;
+pub(crate) use paths::{Coverage, unmatched_paths};
 use scope::{Named, Scope};
 
 /// Runs all checks. `lowered` starts with the files of `packages`, in order, followed by their imports. Problems that
@@ -33,7 +35,7 @@ pub(crate) fn check(
 ) {
     packages::check(packages, sources, parameters, problems);
     references::check(packages, sources, problems);
-    paths::check_primitives(sources, parameters, problems);
+    wrappers::check(sources, parameters, problems);
     required::check(packages, lowered, of_messages);
     let mut lowered = lowered.iter();
     for package in packages {
@@ -43,4 +45,25 @@ pub(crate) fn check(
         }
         services::check(package, &mut scope, parameters, problems);
     }
+}
+
+/// Returns a warning if the input declares nothing. protoc reads a file that way if a comment never ends.
+pub(crate) fn empty_input(sources: &Sources, parameters: &Parameters) -> Option<Problem> {
+    let files: Vec<_> = sources
+        .packages(parameters)
+        .into_values()
+        .flatten()
+        .collect();
+    let is_empty = files.iter().all(|Source { proto, .. }| {
+        proto.message_type.is_empty()
+            && proto.enum_type.is_empty()
+            && proto.service.is_empty()
+            && proto.extension.is_empty()
+            && proto.public_dependency.is_empty()
+    });
+    let text = "no messages, enums or services found; if the file has CR-only line endings, convert them to LF";
+    files
+        .first()
+        .filter(|_| is_empty)
+        .map(|file| Problem::in_file(file.name(), text))
 }

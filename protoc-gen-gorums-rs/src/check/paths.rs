@@ -3,8 +3,7 @@
 use prost_types::DescriptorProto;
 use prost_types::field_descriptor_proto::Type;
 
-use crate::descriptor::{Element, Source, Sources, embedded_message, is_map_entry, qualified};
-use crate::names;
+use crate::descriptor::{Element, Source, embedded_message, is_map_entry, qualified};
 use crate::parameters::{Parameters, matches};
 use crate::problem::Problem;
 use crate::problems::Problems;
@@ -27,8 +26,20 @@ enum Kind {
     Commented,
 }
 
-/// Returns a warning for each path that matches nothing in the input or its imports.
-pub(crate) fn unmatched_paths(sources: &Sources, parameters: &Parameters) -> Problems {
+/// The share of the user's protos that a run sees.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Coverage {
+    Whole,
+    /// Other runs with the same parameters may see other files, even of the same packages.
+    Part,
+}
+
+/// Returns a warning for each path that matches nothing in `sources`, and cannot match in other runs.
+pub(crate) fn unmatched_paths(
+    sources: &[&Source],
+    parameters: &Parameters,
+    coverage: Coverage,
+) -> Problems {
     use Kind::*;
 
     fn keys(pairs: &[(String, String)]) -> Vec<String> {
@@ -36,13 +47,22 @@ pub(crate) fn unmatched_paths(sources: &Sources, parameters: &Parameters) -> Pro
     }
 
     let elements = elements(sources, parameters);
+    // A type or service is declared in one file, with all of its members.
+    let is_covered = |path: &str| {
+        let is_parent = |(kind, name): &(Kind, String)| {
+            let path = path.strip_prefix('.');
+            matches!(kind, Message | Enum | Service)
+                && path.is_some_and(|path| matches(&format!(".{name}"), path))
+        };
+        coverage == Coverage::Whole || elements.iter().any(is_parent)
+    };
     let mut warnings = Problems::default();
     let mut check = |parameter: &str, paths: &[String], kinds: &[Kind], expected: &str| {
         // `.` cannot be misspelled, and is often shared by runs with different input.
         for path in paths.iter().filter(|path| *path != ".") {
             let candidates = elements.iter().filter(|(kind, _)| kinds.contains(kind));
             let mut names = candidates.map(|(_, name)| name);
-            if names.clone().any(|name| matches(path, name)) {
+            if names.clone().any(|name| matches(path, name)) || !is_covered(path) {
                 continue;
             }
             let last = path.rsplit('.').next().unwrap_or(path);
@@ -122,36 +142,10 @@ pub(crate) fn unmatched_paths(sources: &Sources, parameters: &Parameters) -> Pro
     warnings
 }
 
-/// Reports an `extern_path` that maps anything but a single message to a primitive type.
-pub(super) fn check_primitives(
-    sources: &Sources,
-    parameters: &Parameters,
-    problems: &mut Problems,
-) {
-    for (path, rust) in parameters
-        .extern_path
-        .iter()
-        .filter(|(_, rust)| names::is_primitive(rust))
-    {
-        let other = elements(sources, parameters)
-            .into_iter()
-            .find(|(kind, name)| {
-                matches(path, name)
-                    && (*kind == Kind::Enum || (*kind == Kind::Message && path[1..] != *name))
-            });
-        if let Some((_, name)) = other {
-            problems.push(Problem::new(format!(
-                "parameter `extern_path`: `{rust}` can only replace a single message, but `{path}` covers `{name}`; \
-                 use a Rust path that starts with `::` or `crate`"
-            )));
-        }
-    }
-}
-
 /// Lists all elements under the names that paths are matched against.
-fn elements(sources: &Sources, parameters: &Parameters) -> Vec<(Kind, String)> {
+fn elements(sources: &[&Source], parameters: &Parameters) -> Vec<(Kind, String)> {
     let mut all = Vec::new();
-    for file in sources.iter().map(Source::element) {
+    for file in sources.iter().map(|source| source.element()) {
         for message in file.all_messages() {
             if is_map_entry(message.proto) {
                 continue;

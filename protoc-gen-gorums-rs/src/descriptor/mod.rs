@@ -6,6 +6,7 @@ mod fields;
 pub(crate) mod mirror;
 mod source;
 mod sources;
+mod union;
 
 pub(crate) use element::{Element, embedded_message, in_oneof, is_map_entry};
 pub(crate) use fields::{Value, read as read_fields};

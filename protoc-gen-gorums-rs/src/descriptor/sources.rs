@@ -56,10 +56,16 @@ impl Sources {
             })
             .collect();
         problems.into_result()?;
-        Ok(Self {
-            files: sources,
-            to_generate: to_generate.iter().cloned().collect(),
-        })
+        Ok(Self::new(sources, to_generate.iter().cloned().collect()))
+    }
+
+    pub(super) fn new(files: Vec<Source>, to_generate: HashSet<String>) -> Self {
+        Self { files, to_generate }
+    }
+
+    /// Returns whether `file` is among the files to generate.
+    pub(super) fn is_requested(&self, file: &Source) -> bool {
+        self.to_generate.contains(file.name())
     }
 
     pub(crate) fn iter(&self) -> std::slice::Iter<'_, Source> {
@@ -75,7 +81,7 @@ impl Sources {
         let wanted: HashSet<&str> = self
             .files
             .iter()
-            .filter(|file| self.to_generate.contains(file.name()))
+            .filter(|file| self.is_requested(file))
             .map(Source::package)
             .filter(|package| !["gorums", WELL_KNOWN].contains(package))
             .collect();
@@ -126,7 +132,7 @@ impl Sources {
 }
 
 /// The package of the well-known types.
-const WELL_KNOWN: &str = "google.protobuf";
+pub(super) const WELL_KNOWN: &str = "google.protobuf";
 
 /// Splits an encoded `google.protobuf.FileDescriptorSet` into encoded file descriptors for
 /// [`generate`](crate::generate). Latin-1 comments are converted to UTF-8.

@@ -10,12 +10,10 @@ use prost_types::{
 };
 
 use super::{Deprecated, Docs, markdown};
-use crate::descriptor::Element;
+use crate::descriptor::{Element, in_oneof};
 use crate::parameters::any_matches;
 
 /// Adds a source location for every element. Comments are moved to `docs` and replaced with placeholders.
-///
-/// Services and methods get no default comment here, because `emit` writes their documentation.
 pub(crate) fn complete(
     file: &mut FileDescriptorProto,
     disabled: &[String],
@@ -43,9 +41,9 @@ pub(crate) fn complete(
         completion.enumeration(&item);
     }
     for service in declared.services() {
-        completion.document(&service, "", Vec::new());
+        completion.document(&service);
         for method in service.methods() {
-            completion.document(&method, "", Vec::new());
+            completion.document(&method);
         }
     }
     file.source_code_info = Some(SourceCodeInfo {
@@ -64,13 +62,29 @@ struct Completion<'a> {
 }
 
 impl Completion<'_> {
-    /// Records the element's comment and `attributes`. `words` is the fallback for an element without a comment.
-    fn document<T>(
+    /// Records the element's comment, and returns whether it has a comment.
+    fn document<T>(&mut self, element: &Element<'_, T>) -> bool {
+        let lines = self.take_comment(element);
+        let is_documented = !lines.is_empty();
+        self.record(element, lines, Vec::new());
+        is_documented
+    }
+
+    /// Records a type's comment and `attributes`. One more attribute silences `missing_docs` for the type and its members.
+    fn document_type<T>(
         &mut self,
         element: &Element<'_, T>,
-        words: &str,
-        attributes: Vec<&'static str>,
+        mut attributes: Vec<&'static str>,
+        has_documented_members: bool,
     ) {
+        let lines = self.take_comment(element);
+        if lines.is_empty() || !has_documented_members {
+            attributes.push("#[allow(missing_docs)]");
+        }
+        self.record(element, lines, attributes);
+    }
+
+    fn take_comment<T>(&mut self, element: &Element<'_, T>) -> Vec<String> {
         let known = self
             .known
             .remove(&element.path)
@@ -84,12 +98,19 @@ impl Completion<'_> {
             }
             lines.extend(comment);
         }
-        if lines.is_empty() && !words.is_empty() {
-            lines.push(words.to_owned());
-        }
+        lines
+    }
+
+    fn record<T>(
+        &mut self,
+        element: &Element<'_, T>,
+        lines: Vec<String>,
+        attributes: Vec<&'static str>,
+    ) {
+        let is_needed = !lines.is_empty() || !attributes.is_empty();
         let location = Location {
             path: element.path.clone(),
-            leading_comments: (!lines.is_empty()).then(|| self.docs.add(lines, attributes)),
+            leading_comments: is_needed.then(|| self.docs.add(lines, attributes)),
             ..Default::default()
         };
         self.done.push(location);
@@ -117,31 +138,32 @@ impl Completion<'_> {
             // prost may derive an accessor named `len`.
             attributes.push("#[allow(clippy::len_without_is_empty)]");
         }
-        self.document(message, &format!("Message `{name}`."), attributes);
-        for field in message.fields() {
-            let (name, number) = (field.proto.name(), field.proto.number());
-            let words = format!("Field `{name}`, number {number}.");
-            self.document(&field, &words, Vec::new());
-        }
+        let undocumented: Vec<_> = (message.fields().iter())
+            .filter(|field| !self.document(field))
+            .map(|field| field.proto)
+            .collect();
+        let has_documented_members = undocumented.iter().all(|field| in_oneof(field));
         for (oneof, index) in message.oneofs().iter().zip(0..) {
-            let words = format!("Oneof `{}` of message `{name}`.", oneof.proto.name());
-            let fields = fields.iter();
-            let fields = fields.filter(|field| field.oneof_index == Some(index));
-            let attributes = self.attributes(message.proto, "", fields);
-            self.document(oneof, &words, attributes);
+            let is_variant =
+                |field: &FieldDescriptorProto| in_oneof(field) && field.oneof_index == Some(index);
+            let variants = fields.iter().filter(|field| is_variant(field));
+            let attributes = self.attributes(message.proto, "", variants);
+            self.document_type(
+                oneof,
+                attributes,
+                !undocumented.iter().any(|it| is_variant(it)),
+            );
         }
+        self.document_type(message, attributes, has_documented_members);
     }
 
     fn enumeration(&mut self, item: &Element<'_, EnumDescriptorProto>) {
         let name = &item.full_name;
         let is_deprecated = self.deprecated.contains(&format!(".{name}"));
         let attributes = Vec::from_iter(is_deprecated.then_some(DEPRECATED));
-        self.document(item, &format!("Enum `{name}`."), attributes);
-        for value in item.values() {
-            let (name, number) = (value.proto.name(), value.proto.number());
-            let words = format!("Value `{name}`, number {number}.");
-            self.document(&value, &words, Vec::new());
-        }
+        let values = item.values();
+        let documented = values.iter().filter(|value| self.document(value)).count();
+        self.document_type(item, attributes, documented == values.len());
     }
 }
 
@@ -184,10 +206,9 @@ mod tests {
     }
 
     #[test]
-    fn disabled_comments_are_replaced() {
-        let file = file(&[(&[4, 0, 2, 0], " The x.\n")]);
-        let expected = ["Message `a.M`.", "Field `x`, number 7."];
-        assert_eq!(comments(file, &[".a.M.x".to_owned()]), expected);
+    fn disabled_comments_are_dropped() {
+        let file = file(&[(&[4, 0], " The m.\n"), (&[4, 0, 2, 0], " The x.\n")]);
+        assert_eq!(comments(file, &[".a.M.x".to_owned()]), ["The m."]);
     }
 
     #[test]
@@ -202,6 +223,6 @@ mod tests {
             .into_iter()
             .map(|location| location.path)
             .collect();
-        assert_eq!(paths, [vec![4, 0], vec![4, 0, 2, 0]]);
+        assert_eq!(paths, [vec![4, 0, 2, 0], vec![4, 0]]);
     }
 }

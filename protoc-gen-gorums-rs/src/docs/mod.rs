@@ -1,4 +1,4 @@
-//! Doc comments for generated items: the proto's comment, or a default.
+//! Doc comments for generated items, from the proto's comments.
 //!
 //! prost-build rewrites comments, including code blocks, so it only receives [placeholders](Docs).
 

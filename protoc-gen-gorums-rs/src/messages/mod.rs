@@ -32,7 +32,7 @@ const DERIVED_TYPES: [&str; 5] = [
 /// The output of prost-build.
 #[derive(Debug, Default)]
 pub(crate) struct Generated {
-    /// The text of messages and enums, by package.
+    /// The text of messages and enums, by file name.
     pub(crate) text: HashMap<String, String>,
     /// The services with the Rust paths of their types, by full name.
     pub(crate) services: HashMap<String, prost_build::Service>,
@@ -103,10 +103,10 @@ fn run(
     let mut files = wanted.to_vec();
     let stand_ins = stand_ins::substitute(&mut files, analysis);
     // prost-build uses modules only to group its output. The code for the stand-ins is discarded.
-    let module = |package: &str| Module::from_parts([package]);
+    let module = |file_name: &str| Module::from_parts([file_name]);
     let files = files
         .into_iter()
-        .map(|file| (module(file.package()), file))
+        .map(|file| (module(file.name()), file))
         .chain([(Module::from_parts(["", ""]), stand_ins)])
         .collect();
     let mut modules = catch_unwind(AssertUnwindSafe(|| config.generate(files)))
@@ -116,8 +116,8 @@ fn run(
     let text = wanted
         .iter()
         .filter_map(|file| {
-            let text = modules.remove(&module(file.package()))?;
-            Some((file.package().to_owned(), unhide(text)))
+            let text = modules.remove(&module(file.name()))?;
+            Some((file.name().to_owned(), unhide(text)))
         })
         .collect();
     // The generator inside `config` has the other reference.
@@ -256,7 +256,7 @@ mod tests {
             let plain = prost_build::Config::new().generate(vec![(module.clone(), proto.clone())]);
             let ours = generate(&[proto], &[], &Parameters::new().prost_path("::prost"));
             assert_eq!(
-                ours.unwrap().text["a"],
+                ours.unwrap().text["a.proto"],
                 plain.unwrap()[&module],
                 "seed {seed}"
             );
@@ -279,7 +279,7 @@ mod tests {
         proto
             .message_type
             .push(message("M5000", vec![field("x", Type::Float)]));
-        let text = &generate(&[proto], &[], &Parameters::new()).unwrap().text["a"];
+        let text = &generate(&[proto], &[], &Parameters::new()).unwrap().text["a.proto"];
         assert_eq!(text.matches("(Clone, Copy, PartialEq, ::").count(), 5001);
     }
 }

@@ -1,15 +1,12 @@
 //! Suppresses deprecation warnings in derived code.
 
 use proc_macro2::{Group, Literal, TokenStream, TokenTree};
-use quote::{ToTokens, quote};
+use quote::{ToTokens, format_ident, quote};
 use syn::{Attribute, Item, parse_quote};
 
-/// The module for deprecated types. No proto name maps to it.
-const MODULE: &str = "deprecated_";
-
 /// Moves deprecated types into a private `#[allow(deprecated)]` module and re-exports them. prost's derived code uses
-/// the type, and offers no other way to allow the lint.
-pub(super) fn wrap(items: Vec<Item>) -> Result<Vec<Item>, syn::Error> {
+/// the type, and offers no other way to allow the lint. `number` starts at 1, and tells the files of a package apart.
+pub(super) fn wrap(items: Vec<Item>, number: usize) -> Result<Vec<Item>, syn::Error> {
     let mut wrapped = Vec::with_capacity(items.len() + 2);
     let mut moved = Vec::new();
     let mut names = Vec::new();
@@ -25,7 +22,7 @@ pub(super) fn wrap(items: Vec<Item>) -> Result<Vec<Item>, syn::Error> {
             }
             Item::Mod(mut module) => {
                 if let Some((brace, inner)) = module.content {
-                    module.content = Some((brace, wrap(inner)?));
+                    module.content = Some((brace, wrap(inner, 1)?));
                 }
                 wrapped.push(Item::Mod(module));
             }
@@ -43,7 +40,11 @@ pub(super) fn wrap(items: Vec<Item>) -> Result<Vec<Item>, syn::Error> {
             item.attrs.push(parse_quote!(#[allow(deprecated)]));
         }
     }
-    let module = syn::Ident::new(MODULE, proc_macro2::Span::call_site());
+    // No proto name maps to one that ends with an underscore.
+    let module = match number {
+        1 => format_ident!("deprecated_"),
+        _ => format_ident!("deprecated_{number}_"),
+    };
     wrapped.push(syn::parse2(quote! {
         #[allow(deprecated)]
         pub use #module::{#(#names),*};
@@ -123,7 +124,7 @@ mod tests {
             impl Name for Old {}
             pub struct New;
         };
-        let items = wrap(file.items).expect("Rust code");
+        let items = wrap(file.items, 1).expect("Rust code");
         let expected: syn::File = parse_quote! {
             #[allow(deprecated)]
             impl Name for Old {}
@@ -160,7 +161,7 @@ mod tests {
             }
         };
         let before = quote!(#file).to_string();
-        let items = wrap(file.items).expect("Rust code");
+        let items = wrap(file.items, 1).expect("Rust code");
         assert_eq!(quote!(#(#items)*).to_string(), before);
     }
 }

@@ -1,5 +1,6 @@
 //! Names, assembles and formats the output files.
 
+mod cache;
 mod deprecated;
 mod derives;
 mod file;
@@ -10,6 +11,7 @@ mod message_attributes;
 mod package_file;
 mod spacing;
 
+pub(crate) use cache::Cache;
 pub use file::GeneratedFile;
 pub(crate) use include::{Included, include_file};
 pub(crate) use insertion::insertion;

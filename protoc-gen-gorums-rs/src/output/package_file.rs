@@ -1,13 +1,14 @@
-//! Assembles a package's file from messages, tonic's stubs and the Gorums modules.
+//! Assembles a package's file from messages, the Gorums modules and tonic's stubs.
 
 use std::panic::resume_unwind;
+use std::sync::Arc;
 use std::thread::{self, available_parallelism};
 
 use prettyplease::unparse;
 use syn::{File, Item, ItemMod};
 
 use super::deprecated::wrap as wrap_deprecated;
-use super::{GeneratedFile, HEADER, file_name, message_attributes, spacing};
+use super::{Cache, GeneratedFile, HEADER, file_name, message_attributes, spacing};
 use crate::docs::Deprecated;
 use crate::emit::{self, ServiceCode};
 use crate::messages::Generated;
@@ -21,6 +22,7 @@ pub(crate) fn package_file(
     generated: &Generated,
     deprecated: &Deprecated,
     parameters: &Parameters,
+    cache: &Cache,
 ) -> Result<Option<GeneratedFile>, Problem> {
     let name = file_name(package, parameters);
     let unparsable = |error: syn::Error| {
@@ -30,22 +32,37 @@ pub(crate) fn package_file(
              parameters"
         ))
     };
-    let mut code = String::new();
-    if let (true, Some(text)) = (parameters.messages, generated.text.get(&package.name)) {
-        let mut file = syn::parse_file(text).map_err(unparsable)?;
-        let modules = package.modules();
-        let around = modules.last().map(|name| &**name);
-        message_attributes::add(&mut file.items, around, parameters.has_usual_prost());
-        file.items = wrap_deprecated(file.items).map_err(unparsable)?;
-        code.push_str(&unparse(&file));
+    let mut parts = messages(package, generated, parameters, cache).map_err(unparsable)?;
+    parts.extend(services(package, generated, deprecated, parameters, cache).map_err(unparsable)?);
+    parts.retain(|part| !part.is_empty());
+    let content = || format!("{HEADER}{}", parts.join("\n"));
+    Ok((!parts.is_empty()).then(|| GeneratedFile::new(name, content())))
+}
+
+/// Formats the messages and enums of each of the package's files.
+fn messages(
+    package: &Package<'_>,
+    generated: &Generated,
+    parameters: &Parameters,
+    cache: &Cache,
+) -> Result<Vec<Arc<str>>, syn::Error> {
+    let files = package.files.iter().filter(|_| parameters.messages);
+    let modules = package.modules();
+    let around = modules.last().map(|name| &**name);
+    let (mut parts, mut deprecated_files) = (Vec::new(), 0);
+    for text in files.filter_map(|file| generated.text.get(file.name())) {
+        let has_deprecated = text.contains("#[deprecated");
+        deprecated_files += usize::from(has_deprecated);
+        let number = if has_deprecated { deprecated_files } else { 1 };
+        let key = format!("messages {} {number} {text}", package.name);
+        parts.push(cache.get_or_format(key, || {
+            let mut file = syn::parse_file(text)?;
+            message_attributes::add(&mut file.items, around, parameters.has_usual_prost());
+            file.items = wrap_deprecated(file.items, number)?;
+            Ok(spacing::space_out(&unparse(&file)))
+        })?);
     }
-    let services = services(package, generated, deprecated, parameters).map_err(unparsable)?;
-    code += &services.concat();
-    if code.is_empty() {
-        return Ok(None);
-    }
-    let content = format!("{HEADER}{}", spacing::space_out(&code));
-    Ok(Some(GeneratedFile::new(name, content)))
+    Ok(parts)
 }
 
 /// Generates the package's services in declaration order. This runs in parallel, because parsing and formatting
@@ -55,7 +72,8 @@ fn services(
     generated: &Generated,
     deprecated: &Deprecated,
     parameters: &Parameters,
-) -> Result<Vec<String>, syn::Error> {
+    cache: &Cache,
+) -> Result<Vec<Arc<str>>, syn::Error> {
     let resolved = package.services.iter().filter_map(|service| {
         let resolved = generated.services.get(&service.full_name)?;
         Some((service, resolved))
@@ -65,7 +83,10 @@ fn services(
         let services = services.iter();
         services
             .map(|(service, resolved)| {
-                service_code(package, service, resolved, deprecated, parameters)
+                let (package, prost) = (&package.name, &parameters.prost_path);
+                let service = ServiceCode::new(package, service, resolved, deprecated, prost)?;
+                let key = format!("{service:?}");
+                cache.get_or_format(key, || service_code(&service, parameters))
             })
             .collect::<Result<Vec<_>, _>>()
     };
@@ -89,25 +110,16 @@ fn services(
 }
 
 /// Generates and formats a service's modules.
-fn service_code(
-    package: &Package<'_>,
-    service: &Service,
-    resolved: &prost_build::Service,
-    deprecated: &Deprecated,
-    parameters: &Parameters,
-) -> Result<String, syn::Error> {
-    let prost_path = &parameters.prost_path;
-    let service = ServiceCode::new(&package.name, service, resolved, deprecated, prost_path)?;
-    let mut code = String::new();
+fn service_code(service: &ServiceCode<'_>, parameters: &Parameters) -> Result<String, syn::Error> {
     // One module at a time: a syntax tree takes many times the memory of its text.
+    let mut code = print(emit::module(service, parameters)?);
     if parameters.generates_client() {
-        code += &print(emit::client(&service, parameters)?);
+        code += &print(emit::client(service, parameters)?);
     }
     if parameters.server {
-        code += &print(emit::server(&service, parameters)?);
+        code += &print(emit::server(service, parameters)?);
     }
-    code += &print(emit::module(&service, parameters)?);
-    Ok(code)
+    Ok(spacing::space_out(&code))
 }
 
 /// Formats a module.

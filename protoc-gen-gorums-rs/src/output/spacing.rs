@@ -24,7 +24,7 @@ fn belongs_to(line: &str, before: &str) -> bool {
 /// Returns whether `line` can end an item. Fields end with a comma, so they are not separated.
 fn ends_item(line: &str) -> bool {
     line.trim_start().starts_with("#![")
-        || (line.ends_with(';') && !line.trim_start().starts_with("//"))
+        || ((line.ends_with(';') || line.ends_with("{}")) && !line.trim_start().starts_with("//"))
         || line.trim_start() == "}"
 }
 
@@ -47,6 +47,12 @@ mod tests {
         let code = "impl A {\n    fn a() {\n        if b {\n        }\n        c\n    }\n    fn d() {}\n}\nstruct A;\n";
         let spaced = "impl A {\n    fn a() {\n        if b {\n        }\n        c\n    }\n\n    fn d() {}\n}\nstruct A;\n";
         assert_eq!(space_out(code), spaced);
+    }
+
+    #[test]
+    fn empty_items_are_separated() {
+        let code = "struct A {}\n\n/// Not {}\n/// an item.\nstruct B {}\n";
+        assert_eq!(space_out(&code.replace("\n\n", "\n")), code);
     }
 
     #[test]

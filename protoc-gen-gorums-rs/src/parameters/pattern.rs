@@ -14,6 +14,12 @@ pub(crate) fn matches(path: &str, full_name: &str) -> bool {
     }
 }
 
+/// Ranks the paths that match `full_name`. One that names the element itself beats one that names its package or parent.
+pub(crate) fn specificity(path: &str, full_name: &str) -> (bool, usize) {
+    let names_element = path.strip_prefix('.').is_none_or(|path| path == full_name);
+    (names_element, path.len())
+}
+
 fn continues(rest: Option<&str>, at_dot: impl Fn(&str) -> bool) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || at_dot(rest))
 }

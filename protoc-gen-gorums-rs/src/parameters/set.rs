@@ -1,7 +1,7 @@
 //! The parameters and their values.
 
 use super::kind::Kind;
-use super::{Traits, matches};
+use super::{Traits, matches, specificity};
 
 /// The default include file of a generated crate.
 const CRATE_ROOT: &str = "src/lib.rs";
@@ -265,12 +265,12 @@ impl Parameters {
             .any(|(path, _)| matches(path, full_name))
     }
 
-    /// Returns the traits that `extern_traits` declares for a message.
+    /// Returns the traits that `extern_traits` declares for a message. The most specific path wins, and then the last.
     pub(crate) fn declared_traits(&self, full_name: &str) -> Option<Traits> {
-        let (_, traits) = self
-            .extern_traits
-            .iter()
-            .rfind(|(path, _)| matches(path, full_name))?;
+        let declared = self.extern_traits.iter();
+        let (_, traits) = declared
+            .filter(|(path, _)| matches(path, full_name))
+            .max_by_key(|(path, _)| specificity(path, full_name))?;
         Traits::parse(traits).filter(|_| self.is_extern(full_name))
     }
 

@@ -1,0 +1,244 @@
+//! Tests for several `compile_protos` calls that share an output directory.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use gorums_build::{Builder, Compiler, Error, Parameters};
+use tempfile::TempDir;
+
+struct Project(TempDir);
+
+impl Project {
+    /// Creates a project with these names and bodies of protos.
+    fn new(protos: &[(&str, &str)]) -> Self {
+        let project = Self(tempfile::tempdir().unwrap());
+        for (name, body) in protos {
+            project.write(name, body);
+        }
+        project
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn write(&self, name: &str, body: &str) {
+        let path = self.path(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, format!("syntax = 'proto3';\n{body}")).unwrap();
+    }
+
+    fn builder(&self, parameters: &str, out_dir: &str) -> Builder {
+        gorums_build::configure()
+            .compiler(Compiler::Protox)
+            .parameters(Parameters::parse(parameters).unwrap())
+            .out_dir(self.path(out_dir))
+            .emit_rerun_if_changed(false)
+    }
+
+    /// Compiles one proto into `out`, with its own directory as the include path.
+    fn compile(&self, parameters: &str, name: &str) -> Result<(), Error> {
+        let proto = self.path(name);
+        let builder = self.builder(parameters, "out");
+        builder.compile_protos(&[&proto], &[proto.parent().unwrap()])
+    }
+
+    fn code(&self, name: &str) -> String {
+        fs::read_to_string(self.path("out").join(name)).unwrap()
+    }
+}
+
+/// Returns the contents of all files below `directory`, by their relative paths.
+fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut all = BTreeMap::new();
+    for entry in fs::read_dir(directory).unwrap().map(Result::unwrap) {
+        let name = PathBuf::from(entry.file_name());
+        if entry.path().is_dir() {
+            all.extend(
+                (files(&entry.path()).into_iter()).map(|(it, bytes)| (name.join(it), bytes)),
+            );
+        } else {
+            all.insert(name, fs::read(entry.path()).unwrap());
+        }
+    }
+    all
+}
+
+/// Writes protos that import earlier ones at random, and returns their names.
+fn random_protos(project: &Project, rng: &mut fastrand::Rng) -> Vec<String> {
+    let packages = [(); 5].map(|()| rng.choice(["p", "p.inner", "q"]).unwrap());
+    let mut names = Vec::new();
+    for (index, package) in packages.iter().enumerate() {
+        let (mut body, mut fields) = (format!("package {package};\n"), String::new());
+        for other in (0..index).filter(|_| rng.u8(..3) == 0) {
+            body += &format!("import '{other}.proto';\n");
+            fields += &format!(".{}.M{other} m{other} = {};", packages[other], other + 2);
+        }
+        if rng.u8(..3) == 0 {
+            fields += "option deprecated = true;";
+        }
+        let name = format!("M{index}");
+        body += &format!("// About {name}.\nmessage {name} {{ bytes data = 1; {fields} }}\n");
+        if rng.bool() {
+            body += &format!("service S{index} {{ rpc Get({name}) returns ({name}); }}");
+        }
+        names.push(format!("{index}.proto"));
+        project.write(&names[index], &body);
+    }
+    names
+}
+
+#[test]
+fn several_calls_give_the_output_of_one() {
+    const PARAMETERS: [&str; 5] = [
+        "",
+        "bytes=.",
+        "include_file=mod.rs",
+        "include_file=mod.rs,flat_output_dir=false",
+        "gen_crate=protos",
+    ];
+    for seed in 0..40 {
+        let (project, mut rng) = (Project::new(&[]), fastrand::Rng::with_seed(seed));
+        let mut names = random_protos(&project, &mut rng);
+        rng.shuffle(&mut names);
+        let parameters = rng.choice(PARAMETERS).unwrap();
+        let compile = |names: &[String], out_dir| {
+            let builder = project
+                .builder(parameters, out_dir)
+                .descriptor_set_out("set");
+            builder.compile_protos(names, &[project.0.path()]).unwrap();
+        };
+        compile(&names, "one");
+        for names in names.chunks(rng.usize(1..=2)) {
+            compile(names, "several");
+        }
+        let output = |out_dir| files(&project.path(out_dir));
+        assert!(output("one") == output("several"), "seed {seed}");
+
+        // A repeated call moves to the end of the descriptor set, and changes nothing else.
+        compile(&names[..1], "several");
+        let [one, repeated] = ["one", "several"].map(|out_dir| {
+            let mut output = output(out_dir);
+            (output.remove(Path::new("set")).unwrap().len(), output)
+        });
+        assert!(one == repeated, "seed {seed}");
+    }
+}
+
+const A: &str = "package p; import 'types.proto'; service A { rpc Get(Id) returns (Id); }";
+const B: &str = "package p; import 'types.proto'; service B { rpc Get(Id) returns (Id); }";
+const NUMBER_ID: &str = "package p; message Id { uint64 number = 1; }";
+const TEXT_ID: &str = "package p; message Id { string text = 1; }";
+
+#[test]
+fn two_declarations_of_one_name_are_refused() {
+    let other_package = "package q; import 'types.proto'; message M { p.Id id = 1; }";
+    for (a, parameters) in [
+        (A, ""),
+        (other_package, ""),
+        (other_package, "client=false"),
+    ] {
+        let project = Project::new(&[
+            ("a/a.proto", a),
+            ("a/types.proto", NUMBER_ID),
+            ("b/b.proto", B),
+            ("b/types.proto", TEXT_ID),
+        ]);
+        project.compile(parameters, "a/a.proto").unwrap();
+        let before = files(&project.path("out"));
+        let error = project.compile("", "b/b.proto").unwrap_err().to_string();
+        assert!(
+            error.contains("`p.Id`") && error.contains("out_dir"),
+            "{error}"
+        );
+        assert!(files(&project.path("out")) == before);
+    }
+}
+
+#[test]
+fn each_call_resolves_its_own_imports() {
+    let own_options = "package gorums; import 'google/protobuf/descriptor.proto';
+        extend google.protobuf.MethodOptions { string lane = 50000; }";
+    let service = |name: &str, lane: &str| {
+        format!(
+            "package p; import 'types.proto'; import 'gorums.proto';
+             service {name} {{ rpc Get(Id) returns (Only{name}) {{ option (gorums.lane) = '{lane}'; }} }}"
+        )
+    };
+    let types = |name: &str| format!("{NUMBER_ID}\n// About {name}.\nmessage Only{name} {{}}");
+    let project = Project::new(&[
+        ("a/a.proto", &service("A", "first")),
+        ("a/types.proto", &types("A")),
+        ("b/b.proto", &service("B", "second")),
+        ("b/types.proto", &types("B")),
+        ("b/gorums.proto", own_options),
+    ]);
+    project.compile("", "a/a.proto").unwrap();
+    project.compile("", "b/b.proto").unwrap();
+    let code = project.code("p.rs");
+    for expected in [
+        "pub struct Id ",
+        "/// About A.",
+        "/// About B.",
+        r#"with_lane("first")"#,
+        r#"with_lane("second")"#,
+    ] {
+        assert_eq!(code.matches(expected).count(), 1, "{expected}: {code}");
+    }
+}
+
+#[test]
+fn later_call_sees_edited_files() {
+    let project = Project::new(&[("a.proto", A), ("b.proto", B), ("types.proto", NUMBER_ID)]);
+    project.compile("", "a.proto").unwrap();
+    project.write("types.proto", TEXT_ID);
+    project.compile("", "b.proto").unwrap();
+    let has = |item| project.code("p.rs").contains(item);
+    assert_eq!(
+        ["a_gorums", "pub text", "pub number"].map(has),
+        [true, true, false]
+    );
+    project.write("a.proto", "package p; message M {}");
+    project.compile("", "a.proto").unwrap();
+    assert_eq!(["a_gorums", "b_gorums"].map(has), [false, true]);
+}
+
+#[test]
+fn warnings_reach_cargo_and_cover_all_calls() {
+    const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
+    if std::env::var_os(CHILD).is_some() {
+        let later = "package q; message Later { bytes data = 1; }";
+        let project = Project::new(&[
+            ("a.proto", A),
+            ("b.proto", B),
+            ("c.proto", later),
+            ("types.proto", NUMBER_ID),
+        ]);
+        project
+            .compile("bytes=.q.Later.data,bytes=.p.Mesage", "a.proto")
+            .unwrap();
+        project.compile("", "b.proto").unwrap();
+        project.compile("", "c.proto").unwrap();
+        return;
+    }
+    let output = Command::new(std::env::current_exe().unwrap())
+        .args([
+            "--exact",
+            "warnings_reach_cargo_and_cover_all_calls",
+            "--nocapture",
+        ])
+        .envs([(CHILD, "1"), ("OUT_DIR", "unused")])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let warnings: Vec<_> = stdout.split("cargo:warning=").skip(1).collect();
+    assert_eq!(warnings.len(), 2, "{stdout}");
+    assert!(warnings[0].contains("drops `pub mod a_gorums`"), "{stdout}");
+    assert!(
+        warnings[1].contains("`.p.Mesage` matches no bytes field"),
+        "{stdout}"
+    );
+}

@@ -1,0 +1,107 @@
+//! Checks the messages that `extern_path` maps to primitive types.
+//!
+//! prost encodes such a type like a well-known wrapper: as field 1, which it omits if the value is zero. It drops all other
+//! fields silently.
+
+use prost_types::field_descriptor_proto::{Label, Type};
+use prost_types::{DescriptorProto, FieldDescriptorProto};
+
+use crate::descriptor::{Sources, is_map_entry};
+use crate::names;
+use crate::parameters::{Parameters, matches};
+use crate::problem::Problem;
+use crate::problems::Problems;
+
+/// Reports each mapping to a primitive type that covers several types, or would lose data.
+pub(super) fn check(sources: &Sources, parameters: &Parameters, problems: &mut Problems) {
+    for (path, rust) in &parameters.extern_path {
+        let Some(types) = field_types(rust) else {
+            continue;
+        };
+        let mut other = None;
+        for source in sources.iter() {
+            let (messages, enums) = (
+                source.element().all_messages(),
+                source.element().all_enums(),
+            );
+            for message in messages.iter().filter(|it| !is_map_entry(it.proto)) {
+                if message.full_name != path[1..] {
+                    other = other.or_else(|| {
+                        matches(path, &message.full_name).then(|| message.full_name.clone())
+                    });
+                } else if !is_wrapper(message.proto, types) {
+                    problems.push(source.problem_of(message, data_loss(rust, types)));
+                }
+            }
+            other = other.or_else(|| {
+                enums
+                    .into_iter()
+                    .map(|it| it.full_name)
+                    .find(|it| matches(path, it))
+            });
+        }
+        if let Some(name) = other.filter(|_| names::is_primitive(rust)) {
+            problems.push(Problem::new(format!(
+                "parameter `extern_path`: `{rust}` can only replace a single message, but `{path}` covers `{name}`; \
+                 use a Rust path that starts with `::` or `crate`"
+            )));
+        }
+    }
+}
+
+/// Returns the types of field that the Rust type holds without loss, or `None` if it is not a primitive of prost's.
+fn field_types(rust: &str) -> Option<&'static [Type]> {
+    let rust = rust.replace(' ', "");
+    let name = match rust.strip_prefix("::") {
+        Some(path) => {
+            let modules = ["primitive::", "string::", "vec::", "bytes::"];
+            let (krate, _) = path.split_once("::")?;
+            let is_standard =
+                ["std", "core", "alloc", "bytes", "prost", "gorums_runtime"].contains(&krate);
+            let name = modules.iter().find_map(|it| path.rsplit_once(it));
+            name.filter(|_| is_standard)?.1
+        }
+        None => &rust,
+    };
+    Some(match name {
+        "()" => &[],
+        "bool" => &[Type::Bool],
+        "f32" => &[Type::Float],
+        "f64" => &[Type::Double],
+        "i32" => &[Type::Int32, Type::Enum],
+        "i64" => &[Type::Int64, Type::Int32, Type::Enum],
+        "u32" => &[Type::Uint32],
+        "u64" => &[Type::Uint64, Type::Uint32],
+        "String" => &[Type::String],
+        "Vec<u8>" | "Bytes" => &[Type::Bytes, Type::String],
+        _ => return None,
+    })
+}
+
+fn is_wrapper(message: &DescriptorProto, types: &[Type]) -> bool {
+    let is_value = |field: &FieldDescriptorProto| {
+        field.number() == 1
+            && types.contains(&field.r#type())
+            && field.label() == Label::Optional
+            && field.oneof_index.is_none()
+            && field.default_value.is_none()
+    };
+    message.field.iter().all(is_value)
+}
+
+fn data_loss(rust: &str, types: &[Type]) -> String {
+    let shape = match types.first() {
+        Some(first) => {
+            let name = first
+                .as_str_name()
+                .trim_start_matches("TYPE_")
+                .to_lowercase();
+            format!("with the single field `{name} value = 1`")
+        }
+        None => "without fields".to_owned(),
+    };
+    format!(
+        "parameter `extern_path`: `{rust}` would lose data, because it only fits a message {shape}; map the message \
+         to a type of your own that implements `prost::Message`"
+    )
+}
