@@ -87,311 +87,6 @@ pub struct WatchRequest {
     pub key: ::gorums_runtime::prost::alloc::string::String,
 }
 
-/// Generated client implementations.
-pub mod storage_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use gorums_runtime::tonic;
-    use tonic::codegen::*;
-    use tonic::codegen::http::Uri;
-
-    /// A set of registers that every replica stores: keys to values, with the time of each write. The methods and messages are
-    /// those of the storage example of Gorums (Go, 2026), so that clients and replicas of both understand each other.
-    #[derive(Debug, Clone)]
-    pub struct StorageClient<T> {
-        inner: tonic::client::Grpc<T>,
-    }
-
-    impl StorageClient<tonic::transport::Channel> {
-        /// Attempt to create a new client by connecting to a given endpoint.
-        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
-        where
-            D: TryInto<tonic::transport::Endpoint>,
-            D::Error: Into<StdError>,
-        {
-            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
-            Ok(Self::new(conn))
-        }
-    }
-
-    impl<T> StorageClient<T>
-    where
-        T: tonic::client::GrpcService<tonic::body::Body>,
-        T::Error: Into<StdError>,
-        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
-        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
-    {
-        pub fn new(inner: T) -> Self {
-            let inner = tonic::client::Grpc::new(inner);
-            Self { inner }
-        }
-
-        pub fn with_origin(inner: T, origin: Uri) -> Self {
-            let inner = tonic::client::Grpc::with_origin(inner, origin);
-            Self { inner }
-        }
-
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> StorageClient<InterceptedService<T, F>>
-        where
-            F: tonic::service::Interceptor,
-            T::ResponseBody: Default,
-            T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
-        {
-            StorageClient::new(InterceptedService::new(inner, interceptor))
-        }
-
-        /// Compress requests with the given encoding.
-        ///
-        /// This requires the server to support it otherwise it might respond with an
-        /// error.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.inner = self.inner.send_compressed(encoding);
-            self
-        }
-
-        /// Enable decompressing responses.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.inner = self.inner.accept_compressed(encoding);
-            self
-        }
-
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.inner = self.inner.max_decoding_message_size(limit);
-            self
-        }
-
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.inner = self.inner.max_encoding_message_size(limit);
-            self
-        }
-
-        /// Reads one replica's value of a key.
-        pub async fn read_rpc(
-            &mut self,
-            request: impl tonic::IntoRequest<super::ReadRequest>,
-        ) -> std::result::Result<tonic::Response<super::ReadResponse>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/proto.Storage/ReadRPC");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("proto.Storage", "ReadRPC"));
-            self.inner.unary(req, path, codec).await
-        }
-
-        /// Writes a value to one replica, which accepts it if it is newer than its own.
-        pub async fn write_rpc(
-            &mut self,
-            request: impl tonic::IntoRequest<super::WriteRequest>,
-        ) -> std::result::Result<tonic::Response<super::WriteResponse>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/proto.Storage/WriteRPC");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("proto.Storage", "WriteRPC"));
-            self.inner.unary(req, path, codec).await
-        }
-
-        /// Reads the newest value of a key that a majority of the replicas have.
-        pub async fn read_qc(
-            &mut self,
-            request: impl tonic::IntoRequest<super::ReadRequest>,
-        ) -> std::result::Result<tonic::Response<super::ReadResponse>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/proto.Storage/ReadQC");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("proto.Storage", "ReadQC"));
-            self.inner.unary(req, path, codec).await
-        }
-
-        /// Writes a value to a majority of the replicas.
-        pub async fn write_qc(
-            &mut self,
-            request: impl tonic::IntoRequest<super::WriteRequest>,
-        ) -> std::result::Result<tonic::Response<super::WriteResponse>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/proto.Storage/WriteQC");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("proto.Storage", "WriteQC"));
-            self.inner.unary(req, path, codec).await
-        }
-
-        /// Reads the newest value of a key as replies arrive: its level is the number of replicas that have answered, up to a
-        /// majority.
-        pub async fn read_correctable(
-            &mut self,
-            request: impl tonic::IntoRequest<super::ReadRequest>,
-        ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::ReadResponse>>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/proto.Storage/ReadCorrectable",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("proto.Storage", "ReadCorrectable"));
-            self.inner.server_streaming(req, path, codec).await
-        }
-
-        /// Sends a value to one replica, without waiting for a reply.
-        pub async fn write_unicast(
-            &mut self,
-            request: impl tonic::IntoRequest<super::WriteRequest>,
-        ) -> std::result::Result<tonic::Response<()>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/proto.Storage/WriteUnicast",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("proto.Storage", "WriteUnicast"));
-            self.inner.unary(req, path, codec).await
-        }
-
-        /// Sends a value to all replicas, without waiting for replies.
-        pub async fn write_multicast(
-            &mut self,
-            request: impl tonic::IntoRequest<super::WriteRequest>,
-        ) -> std::result::Result<tonic::Response<()>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/proto.Storage/WriteMulticast",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("proto.Storage", "WriteMulticast"));
-            self.inner.unary(req, path, codec).await
-        }
-
-        /// Asks each replica for the newest value of a key. Each replica makes its own quorum call.
-        pub async fn read_nested_qc(
-            &mut self,
-            request: impl tonic::IntoRequest<super::ReadRequest>,
-        ) -> std::result::Result<tonic::Response<super::ReadResponse>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/proto.Storage/ReadNestedQC",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("proto.Storage", "ReadNestedQC"));
-            self.inner.unary(req, path, codec).await
-        }
-
-        /// Asks each replica to write a value. Each replica multicasts it to all replicas.
-        pub async fn write_nested_multicast(
-            &mut self,
-            request: impl tonic::IntoRequest<super::WriteRequest>,
-        ) -> std::result::Result<tonic::Response<super::WriteResponse>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/proto.Storage/WriteNestedMulticast",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("proto.Storage", "WriteNestedMulticast"));
-            self.inner.unary(req, path, codec).await
-        }
-    }
-}
-
 /// Quorum calls and single-node calls for the `proto.Storage` service.
 ///
 /// A set of registers that every replica stores: keys to values, with the time of each write. The methods and messages are
@@ -941,7 +636,7 @@ pub mod storage_gorums {
 }
 
 /// Generated client implementations.
-pub mod membership_client {
+pub mod storage_client {
     #![allow(
         unused_variables,
         dead_code,
@@ -953,13 +648,14 @@ pub mod membership_client {
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
 
-    /// A replica's connectivity, and subscriptions to its keys.
+    /// A set of registers that every replica stores: keys to values, with the time of each write. The methods and messages are
+    /// those of the storage example of Gorums (Go, 2026), so that clients and replicas of both understand each other.
     #[derive(Debug, Clone)]
-    pub struct MembershipClient<T> {
+    pub struct StorageClient<T> {
         inner: tonic::client::Grpc<T>,
     }
 
-    impl MembershipClient<tonic::transport::Channel> {
+    impl StorageClient<tonic::transport::Channel> {
         /// Attempt to create a new client by connecting to a given endpoint.
         pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
         where
@@ -971,7 +667,7 @@ pub mod membership_client {
         }
     }
 
-    impl<T> MembershipClient<T>
+    impl<T> StorageClient<T>
     where
         T: tonic::client::GrpcService<tonic::body::Body>,
         T::Error: Into<StdError>,
@@ -991,7 +687,7 @@ pub mod membership_client {
         pub fn with_interceptor<F>(
             inner: T,
             interceptor: F,
-        ) -> MembershipClient<InterceptedService<T, F>>
+        ) -> StorageClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
@@ -1005,7 +701,7 @@ pub mod membership_client {
                 http::Request<tonic::body::Body>,
             >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
-            MembershipClient::new(InterceptedService::new(inner, interceptor))
+            StorageClient::new(InterceptedService::new(inner, interceptor))
         }
 
         /// Compress requests with the given encoding.
@@ -1043,11 +739,11 @@ pub mod membership_client {
             self
         }
 
-        /// Lists the members of the replica's system, and which of them it is connected to.
-        pub async fn peers(
+        /// Reads one replica's value of a key.
+        pub async fn read_rpc(
             &mut self,
-            request: impl tonic::IntoRequest<()>,
-        ) -> std::result::Result<tonic::Response<super::PeersResponse>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::ReadRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReadResponse>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -1057,16 +753,103 @@ pub mod membership_client {
                     )
                 })?;
             let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/proto.Membership/Peers");
+            let path = http::uri::PathAndQuery::from_static("/proto.Storage/ReadRPC");
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("proto.Membership", "Peers"));
+            req.extensions_mut().insert(GrpcMethod::new("proto.Storage", "ReadRPC"));
             self.inner.unary(req, path, codec).await
         }
 
-        /// Reports each new value of a key to the caller from now on, as a call of `Written`.
-        pub async fn watch(
+        /// Writes a value to one replica, which accepts it if it is newer than its own.
+        pub async fn write_rpc(
             &mut self,
-            request: impl tonic::IntoRequest<super::WatchRequest>,
+            request: impl tonic::IntoRequest<super::WriteRequest>,
+        ) -> std::result::Result<tonic::Response<super::WriteResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/proto.Storage/WriteRPC");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("proto.Storage", "WriteRPC"));
+            self.inner.unary(req, path, codec).await
+        }
+
+        /// Reads the newest value of a key that a majority of the replicas have.
+        pub async fn read_qc(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReadRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReadResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/proto.Storage/ReadQC");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("proto.Storage", "ReadQC"));
+            self.inner.unary(req, path, codec).await
+        }
+
+        /// Writes a value to a majority of the replicas.
+        pub async fn write_qc(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WriteRequest>,
+        ) -> std::result::Result<tonic::Response<super::WriteResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/proto.Storage/WriteQC");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("proto.Storage", "WriteQC"));
+            self.inner.unary(req, path, codec).await
+        }
+
+        /// Reads the newest value of a key as replies arrive: its level is the number of replicas that have answered, up to a
+        /// majority.
+        pub async fn read_correctable(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReadRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::ReadResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/proto.Storage/ReadCorrectable",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("proto.Storage", "ReadCorrectable"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+
+        /// Sends a value to one replica, without waiting for a reply.
+        pub async fn write_unicast(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WriteRequest>,
         ) -> std::result::Result<tonic::Response<()>, tonic::Status> {
             self.inner
                 .ready()
@@ -1077,9 +860,81 @@ pub mod membership_client {
                     )
                 })?;
             let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/proto.Membership/Watch");
+            let path = http::uri::PathAndQuery::from_static(
+                "/proto.Storage/WriteUnicast",
+            );
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("proto.Membership", "Watch"));
+            req.extensions_mut()
+                .insert(GrpcMethod::new("proto.Storage", "WriteUnicast"));
+            self.inner.unary(req, path, codec).await
+        }
+
+        /// Sends a value to all replicas, without waiting for replies.
+        pub async fn write_multicast(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WriteRequest>,
+        ) -> std::result::Result<tonic::Response<()>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/proto.Storage/WriteMulticast",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("proto.Storage", "WriteMulticast"));
+            self.inner.unary(req, path, codec).await
+        }
+
+        /// Asks each replica for the newest value of a key. Each replica makes its own quorum call.
+        pub async fn read_nested_qc(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReadRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReadResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/proto.Storage/ReadNestedQC",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("proto.Storage", "ReadNestedQC"));
+            self.inner.unary(req, path, codec).await
+        }
+
+        /// Asks each replica to write a value. Each replica multicasts it to all replicas.
+        pub async fn write_nested_multicast(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WriteRequest>,
+        ) -> std::result::Result<tonic::Response<super::WriteResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/proto.Storage/WriteNestedMulticast",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("proto.Storage", "WriteNestedMulticast"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -1288,7 +1143,7 @@ pub mod membership_gorums {
 }
 
 /// Generated client implementations.
-pub mod watcher_client {
+pub mod membership_client {
     #![allow(
         unused_variables,
         dead_code,
@@ -1300,13 +1155,13 @@ pub mod watcher_client {
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
 
-    /// The service that replicas call on a client, over the streams that the client opened.
+    /// A replica's connectivity, and subscriptions to its keys.
     #[derive(Debug, Clone)]
-    pub struct WatcherClient<T> {
+    pub struct MembershipClient<T> {
         inner: tonic::client::Grpc<T>,
     }
 
-    impl WatcherClient<tonic::transport::Channel> {
+    impl MembershipClient<tonic::transport::Channel> {
         /// Attempt to create a new client by connecting to a given endpoint.
         pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
         where
@@ -1318,7 +1173,7 @@ pub mod watcher_client {
         }
     }
 
-    impl<T> WatcherClient<T>
+    impl<T> MembershipClient<T>
     where
         T: tonic::client::GrpcService<tonic::body::Body>,
         T::Error: Into<StdError>,
@@ -1338,7 +1193,7 @@ pub mod watcher_client {
         pub fn with_interceptor<F>(
             inner: T,
             interceptor: F,
-        ) -> WatcherClient<InterceptedService<T, F>>
+        ) -> MembershipClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
@@ -1352,7 +1207,7 @@ pub mod watcher_client {
                 http::Request<tonic::body::Body>,
             >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
         {
-            WatcherClient::new(InterceptedService::new(inner, interceptor))
+            MembershipClient::new(InterceptedService::new(inner, interceptor))
         }
 
         /// Compress requests with the given encoding.
@@ -1390,10 +1245,30 @@ pub mod watcher_client {
             self
         }
 
-        /// Reports a new value of a key that the client watches.
-        pub async fn written(
+        /// Lists the members of the replica's system, and which of them it is connected to.
+        pub async fn peers(
             &mut self,
-            request: impl tonic::IntoRequest<super::WriteRequest>,
+            request: impl tonic::IntoRequest<()>,
+        ) -> std::result::Result<tonic::Response<super::PeersResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/proto.Membership/Peers");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("proto.Membership", "Peers"));
+            self.inner.unary(req, path, codec).await
+        }
+
+        /// Reports each new value of a key to the caller from now on, as a call of `Written`.
+        pub async fn watch(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WatchRequest>,
         ) -> std::result::Result<tonic::Response<()>, tonic::Status> {
             self.inner
                 .ready()
@@ -1404,9 +1279,9 @@ pub mod watcher_client {
                     )
                 })?;
             let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/proto.Watcher/Written");
+            let path = http::uri::PathAndQuery::from_static("/proto.Membership/Watch");
             let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("proto.Watcher", "Written"));
+            req.extensions_mut().insert(GrpcMethod::new("proto.Membership", "Watch"));
             self.inner.unary(req, path, codec).await
         }
     }
@@ -1589,5 +1464,130 @@ pub mod watcher_gorums {
         type Request = super::WriteRequest;
         type Reply = ();
         const PATH: &'static str = "/proto.Watcher/Written";
+    }
+}
+
+/// Generated client implementations.
+pub mod watcher_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use gorums_runtime::tonic;
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+
+    /// The service that replicas call on a client, over the streams that the client opened.
+    #[derive(Debug, Clone)]
+    pub struct WatcherClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+
+    impl WatcherClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+
+    impl<T> WatcherClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> WatcherClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            WatcherClient::new(InterceptedService::new(inner, interceptor))
+        }
+
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+
+        /// Reports a new value of a key that the client watches.
+        pub async fn written(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WriteRequest>,
+        ) -> std::result::Result<tonic::Response<()>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/proto.Watcher/Written");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("proto.Watcher", "Written"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
