@@ -183,7 +183,7 @@ impl Replica {
                 ctx.release();
                 self.gate.pass().await;
             }
-            Wish::Panic => panic!("as wished"),
+            Wish::Panic => panic!("as wished{}", "!".repeat(request.size as usize)),
             Wish::Cancelled => ctx.cancelled().await,
         }
         self.report(Event::Ended {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use gorums_runtime::codegen::ProstCodec;
 use gorums_runtime::server::{RunningServer, StreamLimits};
 use gorums_runtime::{Manager, NodeChannel, NodeId, Server, Transport};
@@ -443,11 +443,14 @@ async fn exhausted_reply_budget_rejects_grpc_reply_streams_but_not_message_strea
     let rejected = rejected.expect_err("its handler could hold a large reply");
     assert_eq!(rejected.code(), Code::ResourceExhausted);
 
-    // The report of the panic must not hold up the next message until the unread reply is dropped.
-    for message in [wish(2, Wish::Panic), request(3)] {
-        let sent = numbered.multicast_stream(message).await;
-        sent.expect("it is accepted");
-    }
+    // The reports of the panics must neither end the stream nor hold up its last message.
+    let failing = Request {
+        size: 4000,
+        ..wish(2, Wish::Panic)
+    };
+    let messages = [failing; 200].into_iter().chain([request(3)]);
+    let sent = messages.map(|message| numbered.multicast_stream(message).into_future());
+    try_join_all(sent).await.expect("they are accepted");
     let (replica, number) = (1, 3);
     while cluster.event().await != (Event::Ended { replica, number }) {}
 }

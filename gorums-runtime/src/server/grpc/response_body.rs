@@ -18,7 +18,7 @@ use crate::util::Reservation;
 
 /// Charges `response` to the client's reply budget, and aborts it if the client stalls.
 ///
-/// The response to a stream of one-way messages only reports failures, so an exhausted budget does not reject it.
+/// The response to a stream of one-way messages only reports failures, so an exhausted budget does not end it.
 pub(crate) fn limit_response(
     shared: &ServerShared,
     peer: Option<SocketAddr>,
@@ -45,6 +45,7 @@ pub(crate) fn limit_response(
         reservation: Reservation::new(&budget, bytes),
         body,
         quota,
+        is_one_way,
     };
     let body = ChunkedBody::new(source, &budget, shared.limits.stall_timeout);
     http::Response::from_parts(head, Body::new(body))
@@ -103,6 +104,7 @@ struct GrpcResponse {
     reservation: Reservation,
     body: Body,
     quota: QuotaGuard,
+    is_one_way: bool,
 }
 
 impl ResponseSource for GrpcResponse {
@@ -120,7 +122,7 @@ impl ResponseSource for GrpcResponse {
             .and_then(Frame::data_ref)
             .map_or(0, Bytes::len);
         let unsent = len.saturating_sub(Self::MAX_CHUNK_BYTES);
-        if unsent > 0 && !self.quota.unread.has_capacity(unsent, None) {
+        if unsent > 0 && !self.is_one_way && !self.quota.unread.has_capacity(unsent, None) {
             self.abort(reply_budget_exceeded());
             return Poll::Ready(self.prefetched.pop());
         }

@@ -47,7 +47,6 @@ pub(crate) struct ResponseSink {
     replies: mpsc::Sender<BufferedReply>,
     unread: Arc<ByteBudget>,
     max: MessageSize,
-    waits_for_budget: bool,
 }
 
 impl<T: Message + 'static> From<ResponseSink> for ReplySink<T> {
@@ -128,22 +127,21 @@ impl<T: Message> ReplySink<T> {
 debug_fields!([T] ReplySink<T>, |_| {});
 
 impl ResponseSink {
-    /// Converts this into a sink for the failures of one-way messages. These are small, and waiting for the client's budget
-    /// would hold up its next message.
+    /// Converts this into a sink for the failures of one-way messages. It has a small budget of its own, because waiting for
+    /// the client's would hold up the next message.
     pub(crate) fn for_failures(self) -> Self {
+        const MAX_UNREAD_BYTES: usize = 8 * 1024;
         Self {
-            waits_for_budget: false,
+            unread: Arc::new(ByteBudget::new(MAX_UNREAD_BYTES, 1)),
             ..self
         }
     }
 
     async fn send(&self, reply: AnyMessage) -> Result<(), Status> {
-        if self.waits_for_budget {
-            tokio::select! {
-                biased;
-                () = self.unread.wait_for_capacity() => {}
-                () = self.replies.closed() => return Err(cancelled()),
-            }
+        tokio::select! {
+            biased;
+            () = self.unread.wait_for_capacity() => {}
+            () = self.replies.closed() => return Err(cancelled()),
         }
         let permit = self.replies.reserve().await.map_err(|_| cancelled())?;
         let bytes = reply.encoded_len();
@@ -187,7 +185,6 @@ impl ReplyStream {
             replies: sender.clone(),
             unread: Arc::clone(&quota.unread),
             max: shared.max_message_size.for_replies(context.method()),
-            waits_for_budget: true,
         });
         let handler = shared.count_if_cancelled(&context, handler);
         let handler = guarded(context.method(), handler);
