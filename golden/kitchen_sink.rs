@@ -2,78 +2,99 @@
 
 /// A message with
 /// everything.
-#[allow(missing_docs)]
+#[allow(clippy::empty_docs)]
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Everything {
+    ///
     #[prost(int32, optional, tag = "1")]
     pub maybe: ::core::option::Option<i32>,
+    ///
     #[prost(string, repeated, tag = "2")]
     pub names: ::gorums_runtime::prost::alloc::vec::Vec<
         ::gorums_runtime::prost::alloc::string::String,
     >,
+    ///
     #[prost(map = "string, message", tag = "3")]
     pub inners: ::std::collections::HashMap<
         ::gorums_runtime::prost::alloc::string::String,
         everything::Inner,
     >,
+    ///
     #[prost(map = "int32, enumeration(Color)", tag = "4")]
     pub colors: ::std::collections::HashMap<i32, i32>,
+    ///
     #[prost(message, optional, tag = "10")]
     pub single: ::core::option::Option<everything::Inner>,
+    ///
     #[prost(message, optional, boxed, tag = "11")]
     pub recursive: ::core::option::Option<
         ::gorums_runtime::prost::alloc::boxed::Box<Everything>,
     >,
+    ///
     #[prost(message, optional, tag = "12")]
     pub time: ::core::option::Option<::gorums_runtime::prost_types::Timestamp>,
+    ///
     #[prost(message, optional, tag = "13")]
     pub duration: ::core::option::Option<::gorums_runtime::prost_types::Duration>,
+    ///
     #[prost(message, optional, tag = "14")]
     pub any: ::core::option::Option<::gorums_runtime::prost_types::Any>,
+    ///
     #[prost(message, optional, tag = "15")]
     pub structure: ::core::option::Option<::gorums_runtime::prost_types::Struct>,
+    ///
     #[prost(message, optional, tag = "16")]
     pub wrapped: ::core::option::Option<::gorums_runtime::prost::alloc::string::String>,
+    ///
     #[prost(message, optional, tag = "17")]
     pub empty: ::core::option::Option<()>,
+    ///
     #[prost(bytes = "vec", tag = "18")]
     pub content: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
+    ///
     #[prost(double, tag = "19")]
     pub number: f64,
+    ///
     #[deprecated]
     #[prost(string, tag = "20")]
     pub old: ::gorums_runtime::prost::alloc::string::String,
-    #[allow(missing_docs)]
+    ///
+    #[allow(clippy::empty_docs)]
     #[prost(oneof = "everything::Choice", tags = "5, 6, 7")]
     pub choice: ::core::option::Option<everything::Choice>,
     /// Either of two.
-    #[allow(missing_docs)]
+    #[allow(clippy::empty_docs)]
     #[prost(oneof = "everything::Documented", tags = "8, 9")]
     pub documented: ::core::option::Option<everything::Documented>,
 }
 
 /// Nested message and enum types in `Everything`.
 pub mod everything {
-    #[allow(missing_docs)]
+    ///
+    #[allow(clippy::empty_docs)]
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     pub struct Inner {
+        ///
         #[prost(message, optional, tag = "1")]
         pub deepest: ::core::option::Option<inner::Deepest>,
     }
 
     /// Nested message and enum types in `Inner`.
     pub mod inner {
-        #[allow(missing_docs)]
+        ///
+        #[allow(clippy::empty_docs)]
         #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
         #[prost(prost_path = "::gorums_runtime::prost")]
         pub struct Deepest {
+            ///
             #[prost(enumeration = "Level", tag = "1")]
             pub level: i32,
         }
 
-        #[allow(missing_docs)]
+        ///
+        #[allow(clippy::empty_docs)]
         #[derive(
             Clone,
             Copy,
@@ -88,6 +109,7 @@ pub mod everything {
         #[prost(prost_path = "::gorums_runtime::prost")]
         #[repr(i32)]
         pub enum Level {
+            ///
             Low = 0,
             /// The highest.
             High = 1,
@@ -116,28 +138,32 @@ pub mod everything {
         }
     }
 
-    #[allow(missing_docs)]
+    ///
+    #[allow(clippy::empty_docs)]
     #[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Oneof)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     #[allow(clippy::large_enum_variant)]
     pub enum Choice {
+        ///
         #[prost(string, tag = "5")]
         Text(::gorums_runtime::prost::alloc::string::String),
         /// Comes after.
         #[prost(message, tag = "6")]
         Inner(Inner),
+        ///
         #[prost(enumeration = "super::Color", tag = "7")]
         Color(i32),
     }
 
     /// Either of two.
-    #[allow(missing_docs)]
+    #[allow(clippy::empty_docs)]
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Oneof)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     pub enum Documented {
         /// The first.
         #[prost(bool, tag = "8")]
         First(bool),
+        ///
         #[prost(bool, tag = "9")]
         Second(bool),
     }
@@ -159,18 +185,20 @@ pub mod everything {
 /// ```text
 /// more code
 /// ```
-#[allow(missing_docs)]
+#[allow(clippy::empty_docs)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Commented {
     /// After the field.
     #[prost(int32, tag = "1")]
     pub x: i32,
+    ///
     #[prost(int32, tag = "2")]
     pub y: i32,
 }
 
-#[allow(missing_docs)]
+///
+#[allow(clippy::empty_docs)]
 #[derive(
     Clone,
     Copy,
@@ -185,8 +213,11 @@ pub struct Commented {
 #[prost(prost_path = "::gorums_runtime::prost")]
 #[repr(i32)]
 pub enum Color {
+    ///
     Red = 0,
+    ///
     Green = 1,
+    ///
     #[deprecated]
     Old = 2,
 }

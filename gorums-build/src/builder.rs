@@ -92,7 +92,7 @@ impl Builder {
     ///
     /// If an earlier call in this process wrote to one of the same files, the output covers both calls. With different
     /// parameters, this call overwrites the file instead, and warns if that drops an item. Warnings about the parameters
-    /// are printed when the thread ends, because a path may match in a later call.
+    /// are printed when the program ends, because a path may match in a later call.
     ///
     /// With a [`descriptor_set`](Self::descriptor_set), all packages in it are generated, and cargo only watches
     /// `protos` and `includes`.
@@ -133,7 +133,7 @@ impl Builder {
         self.watch(&imports(&descriptors, &includes));
 
         let call = Arc::new(Call::new(input, descriptors, &self.parameters)?);
-        merge::warn_at_exit(&call);
+        merge::warn(&call);
         merge::write_code(&out_dir, &call)?;
         match &self.descriptor_set_out {
             Some(file) => merge::write_descriptor_set(&out_dir.join(file), &call),

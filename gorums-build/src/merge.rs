@@ -5,16 +5,16 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{fs, thread};
 
-use protoc_gen_gorums_rs::{GeneratedFile, MergeError, Parameters, Unit};
+use protoc_gen_gorums_rs::{Coverage, MergeError, Parameters, Unit};
 
 use crate::error::Error;
 use crate::output;
-use crate::source::{Descriptors, Input, encode_set};
+use crate::source::{Descriptors, Input, declared_names, encode_set};
 
 /// A compiled `compile_protos` call.
 #[derive(Debug)]
@@ -22,10 +22,11 @@ pub(crate) struct Call {
     /// The position among the calls of this process.
     number: usize,
     input: Input,
-    parameters: Parameters,
     descriptors: Descriptors,
     unit: Unit,
 }
+
+const CONFLICT: &str = "their .proto files declare it differently, so one call cannot take both";
 
 /// Calls by their numbers.
 type Calls = BTreeMap<usize, Arc<Call>>;
@@ -46,7 +47,6 @@ impl Call {
         Ok(Self {
             number: CALLS.fetch_add(1, Ordering::Relaxed),
             unit: Unit::new(&descriptors.files, &descriptors.names, parameters)?,
-            parameters: parameters.clone(),
             input,
             descriptors,
         })
@@ -58,34 +58,6 @@ impl Call {
         self.input.descriptor_set == earlier.input.descriptor_set
             && (earlier.input.paths().iter()).all(|path| paths.contains(path))
     }
-
-    /// Reads the call's files again. Returns the call itself if that fails.
-    fn reload(self: &Arc<Self>) -> Arc<Self> {
-        let descriptors = self.input.descriptors();
-        match descriptors.and_then(|it| Self::new(self.input.clone(), it, &self.parameters)) {
-            Ok(call) => Arc::new(Self {
-                number: self.number,
-                ..call
-            }),
-            Err(_) => Arc::clone(self),
-        }
-    }
-
-    /// Merges this call with the `earlier` ones.
-    fn merge(&self, earlier: &mut Calls) -> Result<Unit, MergeError> {
-        let merge = |earlier: &Calls| {
-            let units: Vec<_> = earlier.values().map(|call| &call.unit).collect();
-            self.unit.merge(&units)
-        };
-        match merge(earlier) {
-            // A shared import may have been edited between the calls.
-            Err(MergeError::Conflict(_)) => {
-                earlier.values_mut().for_each(|call| *call = call.reload());
-                merge(earlier)
-            }
-            result => result,
-        }
-    }
 }
 
 /// Writes the code of `call`, merged with that of the earlier calls whose files it would overwrite.
@@ -94,47 +66,71 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     output::create_directory(directory)?;
     let directory = directory.canonicalize().map_err(Error::io(directory))?;
     let mut writers = writers();
-    let mut merged = Calls::new();
+    let earlier_calls = |path: &Path| {
+        let mut earlier = writers.get(path).cloned().unwrap_or_default();
+        earlier.retain(|_, it| !call.supersedes(it));
+        earlier
+    };
+    let (mut merged, mut replaced) = (Calls::new(), Vec::new());
     // A merge can add files that belong to yet another call, so start over after each one.
     let warnings = 'scan: loop {
         let mut warnings = Vec::new();
         for file in &files {
             let path = directory.join(&file.name);
-            let mut earlier = writers.get(&path).cloned().unwrap_or_default();
-            earlier.retain(|number, it| !merged.contains_key(number) && !call.supersedes(it));
+            let mut earlier = earlier_calls(&path);
+            earlier.retain(|number, _| !merged.contains_key(number));
             let old = (!earlier.is_empty()).then(|| fs::read_to_string(&path));
             let Some(old) = old.and_then(Result::ok).filter(|old| *old != file.content) else {
                 continue;
             };
             earlier.extend(merged.clone());
-            let reason = match call.merge(&mut earlier).map(|unit| unit.generate()) {
-                Ok(Ok(all)) => {
+            let overwrite = |item: &str, reason: &str| Error::Overwrite {
+                path: path.clone(),
+                item: item.trim().to_owned(),
+                reason: reason.to_owned(),
+            };
+            // A lost item is no error, because the program may not use it. If it does, it fails to compile.
+            let lost = || lost_item(&old, &file.content);
+            let units: Vec<_> = earlier.values().map(|call| &call.unit).collect();
+            match call
+                .unit
+                .merge(&units)
+                .map(|(unit, names)| (unit.generate(), names))
+            {
+                Ok((Ok(all), names)) => {
+                    replaced = names.iter().map(|name| overwrite(name, CONFLICT)).collect();
                     (files, merged) = (all, earlier);
                     continue 'scan;
                 }
-                Ok(Err(problems)) => problems.to_string(),
-                Err(MergeError::Parameters) => "they have different parameters".to_owned(),
-                // The code of the earlier call would compile, but send the wrong type.
-                Err(MergeError::Conflict(item)) => {
-                    let reason = "their .proto files declare it differently".to_owned();
-                    return Err(Error::Overwrite { path, item, reason });
+                Ok((Err(problems), _)) => {
+                    warnings.push(overwrite(
+                        lost().unwrap_or(&file.name),
+                        &problems.to_string(),
+                    ));
                 }
-            };
-            // This is no error, because the program may not use the item. If it does, it fails to compile.
-            warnings.extend(lost_item(&old, &file.content).map(|item| Error::Overwrite {
-                path,
-                item: item.trim().to_owned(),
-                reason,
-            }));
+                Err(MergeError::Parameters) => {
+                    warnings
+                        .extend(lost().map(|it| overwrite(it, "they have different parameters")));
+                }
+                // The code of the earlier call would compile, but send the wrong type.
+                Err(MergeError::Conflict(name)) => return Err(overwrite(&name, CONFLICT)),
+            }
         }
         break warnings;
     };
-    warnings.iter().for_each(output::warn);
-    output::write(&directory, &files)?;
+    replaced.iter().chain(&warnings).for_each(output::warn);
     merged.insert(call.number, Arc::clone(call));
-    for GeneratedFile { name, .. } in files {
-        writers.insert(directory.join(name), merged.clone());
-    }
+    let covered = files.iter().map(|file| {
+        let (path, mut calls) = (directory.join(&file.name), merged.clone());
+        // An unchanged file still covers its earlier calls.
+        if fs::read_to_string(&path).is_ok_and(|old| old == file.content) {
+            calls.extend(earlier_calls(&path));
+        }
+        (path, calls)
+    });
+    let covered: Vec<_> = covered.collect();
+    output::write(&directory, &files)?;
+    writers.extend(covered);
     Ok(())
 }
 
@@ -147,7 +143,7 @@ pub(crate) fn write_descriptor_set(path: &Path, call: &Arc<Call>) -> Result<(), 
     calls.insert(call.number, Arc::clone(call));
     let files = union(calls).unwrap_or_else(|name| {
         output::warn(format!(
-            "{} covers only the last compile_protos call, because an earlier one has another {name}; give each call \
+            "{} covers only the last compile_protos call, because an earlier one has another `{name}`; give each call \
              its own Builder::descriptor_set_out",
             path.display()
         ));
@@ -156,35 +152,45 @@ pub(crate) fn write_descriptor_set(path: &Path, call: &Arc<Call>) -> Result<(), 
     output::write_file(path, &encode_set(files))
 }
 
-/// Returns the encoded files of all `calls`, or a name that stands for different files.
-fn union(calls: &Calls) -> Result<Vec<Vec<u8>>, &str> {
-    let (mut files, mut known) = (Vec::new(), HashMap::new());
+/// Returns the encoded files of all `calls`, or the name of a file or type that the set would have twice.
+fn union(calls: &Calls) -> Result<Vec<Vec<u8>>, String> {
+    let (mut files, mut known, mut types) = (Vec::new(), HashMap::new(), HashSet::new());
     for Descriptors { names, files: own } in calls.values().map(|call| &call.descriptors) {
         for (name, file) in names.iter().zip(own) {
             match known.insert(name, file) {
+                Some(other) if other == file => continue,
+                Some(_) => return Err(name.clone()),
                 None => files.push(file.clone()),
-                Some(other) if other == file => {}
-                Some(_) => return Err(name),
+            }
+            if let Some(name) = declared_names(file).find(|it| !types.insert(it.clone())) {
+                return Err(name);
             }
         }
     }
     Ok(files)
 }
 
-/// Prints the warnings about `call` when this thread ends. Only then is the whole input known.
-pub(crate) fn warn_at_exit(call: &Arc<Call>) {
+/// Prints the warnings about `call`. The main thread does so when it ends, because only then is the whole input known.
+pub(crate) fn warn(call: &Arc<Call>) {
     struct Pending(RefCell<Vec<Arc<Call>>>);
 
     impl Drop for Pending {
         fn drop(&mut self) {
             let units: Vec<_> = self.0.get_mut().iter().map(|call| &call.unit).collect();
-            Unit::warnings(&units).iter().for_each(output::warn);
+            Unit::warnings(&units, Coverage::Whole)
+                .iter()
+                .for_each(output::warn);
         }
     }
 
     thread_local!(static PENDING: Pending = const { Pending(RefCell::new(Vec::new())) });
-    // This fails only in another destructor of the thread.
-    let _ = PENDING.try_with(|pending| pending.0.borrow_mut().push(Arc::clone(call)));
+    let defer = |pending: &Pending| pending.0.borrow_mut().push(Arc::clone(call));
+    // Another thread may not end before the process does.
+    if thread::current().name() != Some("main") || PENDING.try_with(defer).is_err() {
+        Unit::warnings(&[&call.unit], Coverage::Part)
+            .iter()
+            .for_each(output::warn);
+    }
 }
 
 /// Returns an item that `old` declares and `new` does not, preferably a service.

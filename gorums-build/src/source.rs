@@ -218,9 +218,24 @@ fn pure_rust(_: &[&Path], _: &[&Path]) -> Result<Vec<u8>, Error> {
 
 fn decode(set: Vec<u8>) -> Result<Descriptors, DecodeError> {
     let files = protoc_gen_gorums_rs::split_descriptor_set(&set)?;
-    let name = |file: &Vec<u8>| FileName::decode(file.as_slice()).map(|file| file.name);
+    let name = |file: &Vec<u8>| Named::decode(file.as_slice()).map(|file| file.name);
     let names = files.iter().map(name).collect::<Result<_, _>>()?;
     Ok(Descriptors { files, names })
+}
+
+/// Returns the full names that the encoded `file` declares at its top level.
+pub(crate) fn declared_names(file: &[u8]) -> impl Iterator<Item = String> {
+    let FileOutline {
+        package,
+        message_type,
+        enum_type,
+        service,
+        extension,
+    } = FileOutline::decode(file).unwrap_or_default();
+    let all = [message_type, enum_type, service, extension]
+        .into_iter()
+        .flatten();
+    all.map(move |it| format!("{package}.{}", it.name))
 }
 
 /// Returns the encoded `FileDescriptorSet` of the encoded `files`.
@@ -235,9 +250,24 @@ struct FileSet {
     file: Vec<Vec<u8>>,
 }
 
-/// `google.protobuf.FileDescriptorProto`, reduced to its name. The generator reports errors in the other fields.
+/// `google.protobuf.FileDescriptorProto`, reduced to the names of its declarations.
 #[derive(Message)]
-struct FileName {
+struct FileOutline {
+    #[prost(string, tag = "2")]
+    package: String,
+    #[prost(message, repeated, tag = "4")]
+    message_type: Vec<Named>,
+    #[prost(message, repeated, tag = "5")]
+    enum_type: Vec<Named>,
+    #[prost(message, repeated, tag = "6")]
+    service: Vec<Named>,
+    #[prost(message, repeated, tag = "7")]
+    extension: Vec<Named>,
+}
+
+/// Any descriptor, reduced to its name. The generator reports errors in the other fields.
+#[derive(Message)]
+struct Named {
     #[prost(string, tag = "1")]
     name: String,
 }

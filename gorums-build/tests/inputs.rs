@@ -188,6 +188,7 @@ fn only_wrappers_map_to_primitive_types() {
     for (rust, fields, is_accepted) in [
         ("u64", "optional uint64 n = 1;", true),
         ("u64", "optional uint32 n = 1;", true),
+        ("u64", "optional int64 n = 1;", true),
         ("()", "", true),
         ("::std::string::String", "optional string s = 1;", true),
         ("crate::string::String", "optional int32 n = 1;", true),

@@ -1,9 +1,9 @@
 //! Tests for several `compile_protos` calls that share an output directory.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{fs, thread};
 
 use gorums_build::{Builder, Compiler, Error, Parameters};
 use tempfile::TempDir;
@@ -190,37 +190,120 @@ fn each_call_resolves_its_own_imports() {
 }
 
 #[test]
-fn later_call_sees_edited_files() {
+fn later_declaration_wins_if_the_earlier_call_is_unharmed() {
+    let types = |id: &str, unused: &str| {
+        format!("package p; message Id {{ {id} }} message Unused {{ {unused} }}")
+    };
+    let first = types("uint64 n = 1; string s = 2;", "bool b = 1;");
+    for (second, expected) in [
+        (
+            types("string s = 2; uint64 n = 1; reserved 3;", "bool b = 1;"),
+            Some("pub n: u64"),
+        ),
+        (
+            types("uint64 n = 1; string s = 2; bool new = 3;", "bool b = 1;"),
+            Some("pub new: bool"),
+        ),
+        (
+            types("uint64 n = 1; string s = 2;", "float b = 1;"),
+            Some("pub b: f32"),
+        ),
+        (types("uint64 n = 1;", "bool b = 1;"), None),
+        (types("uint64 n = 3; string s = 2;", "bool b = 1;"), None),
+        (
+            types("repeated uint64 n = 1; string s = 2;", "bool b = 1;"),
+            None,
+        ),
+    ] {
+        let project = Project::new(&[
+            ("a/a.proto", A),
+            ("a/types.proto", &first),
+            ("b/b.proto", B),
+            ("b/types.proto", &second),
+        ]);
+        project.compile("", "a/a.proto").unwrap();
+        assert_eq!(
+            project.compile("", "b/b.proto").is_ok(),
+            expected.is_some(),
+            "{second}"
+        );
+        let code = project.code("p.rs");
+        assert!(
+            code.contains("a_gorums") && code.contains(expected.unwrap_or("pub s:")),
+            "{code}"
+        );
+    }
+}
+
+#[test]
+fn unchanged_file_keeps_protecting_its_first_call() {
+    let user =
+        |package| format!("package {package}; import 'types.proto'; message M {{ p.Id id = 1; }}");
+    let project = Project::new(&[
+        ("x.proto", &user("x")),
+        ("y.proto", &user("y")),
+        ("types.proto", NUMBER_ID),
+    ]);
+    project.compile("", "x.proto").unwrap();
+    project.compile("", "y.proto").unwrap();
+    project.write("types.proto", TEXT_ID);
+    let result = project.compile("", "y.proto");
+    assert!(matches!(result, Err(Error::Overwrite { .. })), "{result:?}");
+}
+
+#[test]
+fn recompiling_an_edited_file_replaces_only_its_code() {
     let project = Project::new(&[("a.proto", A), ("b.proto", B), ("types.proto", NUMBER_ID)]);
     project.compile("", "a.proto").unwrap();
-    project.write("types.proto", TEXT_ID);
     project.compile("", "b.proto").unwrap();
-    let has = |item| project.code("p.rs").contains(item);
-    assert_eq!(
-        ["a_gorums", "pub text", "pub number"].map(has),
-        [true, true, false]
-    );
     project.write("a.proto", "package p; message M {}");
     project.compile("", "a.proto").unwrap();
+    let has = |item| project.code("p.rs").contains(item);
     assert_eq!(["a_gorums", "b_gorums"].map(has), [false, true]);
+}
+
+#[test]
+fn descriptor_set_declares_no_type_twice() {
+    let project = Project::new(&[
+        ("d/types.proto", NUMBER_ID),
+        ("a.proto", "import 'd/types.proto';"),
+    ]);
+    let compile = |out_dir, proto: &str, include: &str| {
+        let builder = project.builder("", out_dir).descriptor_set_out("set");
+        builder
+            .compile_protos(&[proto], &[project.path(include)])
+            .unwrap();
+        fs::read(project.path(out_dir).join("set")).unwrap()
+    };
+    compile("both", "types.proto", "d");
+    assert_eq!(
+        compile("both", "a.proto", ""),
+        compile("last", "a.proto", "")
+    );
+}
+
+fn build_script() {
+    let later = "package q; message Later { bytes data = 1; }";
+    let project = Project::new(&[
+        ("a.proto", A),
+        ("b.proto", B),
+        ("c.proto", later),
+        ("types.proto", NUMBER_ID),
+    ]);
+    project
+        .compile("bytes=.q.Later.data,bytes=.p.Mesage", "a.proto")
+        .unwrap();
+    project.compile("", "b.proto").unwrap();
+    project.compile("bytes=.q.Later.data", "c.proto").unwrap();
 }
 
 #[test]
 fn warnings_reach_cargo_and_cover_all_calls() {
     const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
     if std::env::var_os(CHILD).is_some() {
-        let later = "package q; message Later { bytes data = 1; }";
-        let project = Project::new(&[
-            ("a.proto", A),
-            ("b.proto", B),
-            ("c.proto", later),
-            ("types.proto", NUMBER_ID),
-        ]);
-        project
-            .compile("bytes=.q.Later.data,bytes=.p.Mesage", "a.proto")
-            .unwrap();
-        project.compile("", "b.proto").unwrap();
-        project.compile("", "c.proto").unwrap();
+        // The test harness does not run tests on the main thread.
+        let main = thread::Builder::new().name("main".to_owned());
+        main.spawn(build_script).unwrap().join().unwrap();
         return;
     }
     let output = Command::new(std::env::current_exe().unwrap())

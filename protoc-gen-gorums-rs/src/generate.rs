@@ -54,7 +54,7 @@ pub(crate) fn generate_part<B: AsRef<[u8]>>(
     warn: impl FnMut(Problem),
 ) -> Result<Vec<GeneratedFile>, Problems> {
     let unit = Unit::new(files, files_to_generate, parameters)?;
-    Unit::warnings_for(&[&unit], coverage)
+    Unit::warnings(&[&unit], coverage)
         .into_iter()
         .for_each(warn);
     unit.generate()
@@ -106,7 +106,18 @@ pub(crate) fn generate_sources(
     let mut docs = Docs::default();
     let deprecated = Deprecated::new(sources);
     for file in wanted.iter_mut() {
-        docs::complete(file, &parameters.disable_comments, &deprecated, &mut docs);
+        // tonic's modules allow `missing_docs`, so a crate that has them cannot forbid it.
+        let has_stubs = (parameters.generates_client() || parameters.server)
+            && packages
+                .iter()
+                .any(|it| it.name == file.package() && !it.services.is_empty());
+        docs::complete(
+            file,
+            has_stubs,
+            &parameters.disable_comments,
+            &deprecated,
+            &mut docs,
+        );
     }
     let mut generated = messages::generate(wanted, others, parameters)?;
     generated.document(&docs);

@@ -34,6 +34,7 @@ mod problem;
 mod problems;
 #[cfg(test)]
 mod testing;
+mod union;
 mod unit;
 
 pub use descriptor::split_descriptor_set;
@@ -45,7 +46,10 @@ pub use problem::Problem;
 pub use problems::Problems;
 // For gorums-build, and not part of the stable API.
 #[doc(hidden)]
-pub use unit::{MergeError, Unit};
+pub use {
+    check::Coverage,
+    unit::{MergeError, Unit},
+};
 
 /// The contents of `gorums.proto`, which declares the method options.
 pub const GORUMS_PROTO: &str = include_str!("../proto/gorums.proto");

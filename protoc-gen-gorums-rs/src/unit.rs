@@ -1,12 +1,15 @@
 //! Units of generation, which `gorums-build` merges when several of its calls write to one file.
 
-use crate::check::{Coverage, empty_input, unmatched_paths};
+use std::collections::HashSet;
+
+use crate::check::{Coverage, check_paths, empty_input};
 use crate::descriptor::{Source, Sources};
 use crate::generate::generate_sources;
 use crate::output::{Cache, GeneratedFile};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
+use crate::union::{Union, union};
 
 /// Decoded descriptors and valid parameters.
 #[derive(Debug)]
@@ -19,7 +22,7 @@ pub struct Unit {
 /// The reason why units cannot be merged.
 #[derive(Debug)]
 pub enum MergeError {
-    /// Two units give this full name to different declarations.
+    /// A unit uses this type, and a later one declares it incompatibly.
     Conflict(String),
     /// The units have different parameters.
     Parameters,
@@ -46,24 +49,27 @@ impl Unit {
         })
     }
 
-    /// Returns a unit with the files of `earlier` and `self`. It reuses the code that they have generated.
+    /// Returns a unit with the files of `earlier` and `self`, which reuses the code that they have generated. Also returns
+    /// the names of the unused declarations that it replaces with incompatible ones.
     ///
     /// # Errors
     ///
     /// Returns a conflict in preference to a difference in the parameters.
-    pub fn merge(&self, earlier: &[&Self]) -> Result<Self, MergeError> {
+    pub fn merge(&self, earlier: &[&Self]) -> Result<(Self, Vec<String>), MergeError> {
         let units = || earlier.iter().copied().chain([self]);
         let is_generated = |name: &str| units().all(|unit| !unit.parameters.is_extern(name));
-        let sources = Sources::union(units().map(|unit| &unit.sources), is_generated)
-            .map_err(MergeError::Conflict)?;
+        let runs = units().rev().map(|unit| &unit.sources);
+        let Union { sources, replaced } =
+            union(runs, is_generated).map_err(MergeError::Conflict)?;
         if units().any(|unit| unit.parameters != self.parameters) {
             return Err(MergeError::Parameters);
         }
-        Ok(Self {
+        let merged = Self {
             sources,
             parameters: self.parameters.clone(),
             cache: Cache::union(units().map(|unit| &unit.cache)),
-        })
+        };
+        Ok((merged, replaced))
     }
 
     /// Generates the unit's files, sorted by name.
@@ -78,26 +84,18 @@ impl Unit {
         })
     }
 
-    /// Returns the likely mistakes in `units`, which together are the whole input.
-    pub fn warnings(units: &[&Self]) -> Vec<Problem> {
-        Self::warnings_for(units, Coverage::Whole)
-    }
-
-    pub(crate) fn warnings_for(units: &[&Self], coverage: Coverage) -> Vec<Problem> {
-        let sources: Vec<_> = units.iter().flat_map(|unit| unit.sources.iter()).collect();
-        let mut warnings = Vec::new();
-        for (index, unit) in units.iter().enumerate() {
-            let is_repeated = (units[..index].iter()).any(|it| it.parameters == unit.parameters);
-            let paths =
-                (!is_repeated).then(|| unmatched_paths(&sources, &unit.parameters, coverage));
-            for warning in
-                (paths.into_iter().flatten()).chain(empty_input(&unit.sources, &unit.parameters))
-            {
-                if !warnings.contains(&warning) {
-                    warnings.push(warning);
-                }
-            }
-        }
-        warnings
+    /// Returns the likely mistakes in `units`. A path is one only if it matches in none of the units that have it.
+    pub fn warnings(units: &[&Self], coverage: Coverage) -> Vec<Problem> {
+        let paths = units
+            .iter()
+            .flat_map(|it| check_paths(&it.sources, &it.parameters, coverage));
+        let (unmatched, matched): (Vec<_>, Vec<_>) = paths.partition(|(_, it)| it.is_some());
+        let mut settled: HashSet<_> = matched.into_iter().map(|(path, _)| path).collect();
+        let unmatched = unmatched.into_iter();
+        let warnings = unmatched.filter_map(|(path, it)| it.filter(|_| settled.insert(path)));
+        let empty = units
+            .iter()
+            .filter_map(|it| empty_input(&it.sources, &it.parameters));
+        warnings.chain(empty).collect()
     }
 }

@@ -20,7 +20,8 @@ use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
 
-pub(crate) use paths::{Coverage, unmatched_paths};
+pub use paths::Coverage;
+pub(crate) use paths::check_paths;
 use scope::{Named, Scope};
 
 /// Runs all checks. `lowered` starts with the files of `packages`, in order, followed by their imports. Problems that

@@ -3,10 +3,9 @@
 use prost_types::DescriptorProto;
 use prost_types::field_descriptor_proto::Type;
 
-use crate::descriptor::{Element, Source, embedded_message, is_map_entry, qualified};
+use crate::descriptor::{Element, Source, Sources, embedded_message, is_map_entry, qualified};
 use crate::parameters::{Parameters, matches};
 use crate::problem::Problem;
-use crate::problems::Problems;
 
 /// A kind of element that a parameter can apply to.
 #[derive(Clone, Copy, PartialEq)]
@@ -27,19 +26,20 @@ enum Kind {
 }
 
 /// The share of the user's protos that a run sees.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Coverage {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Coverage {
+    /// No other run has the same parameters.
     Whole,
     /// Other runs with the same parameters may see other files, even of the same packages.
     Part,
 }
 
-/// Returns a warning for each path that matches nothing in `sources`, and cannot match in other runs.
-pub(crate) fn unmatched_paths(
-    sources: &[&Source],
+/// Returns each `parameter=path`, with a warning if it matches nothing in `sources` and cannot match in other runs.
+pub(crate) fn check_paths(
+    sources: &Sources,
     parameters: &Parameters,
     coverage: Coverage,
-) -> Problems {
+) -> Vec<(String, Option<Problem>)> {
     use Kind::*;
 
     fn keys(pairs: &[(String, String)]) -> Vec<String> {
@@ -56,13 +56,14 @@ pub(crate) fn unmatched_paths(
         };
         coverage == Coverage::Whole || elements.iter().any(is_parent)
     };
-    let mut warnings = Problems::default();
+    let mut warnings = Vec::new();
     let mut check = |parameter: &str, paths: &[String], kinds: &[Kind], expected: &str| {
         // `.` cannot be misspelled, and is often shared by runs with different input.
         for path in paths.iter().filter(|path| *path != ".") {
             let candidates = elements.iter().filter(|(kind, _)| kinds.contains(kind));
             let mut names = candidates.map(|(_, name)| name);
             if names.clone().any(|name| matches(path, name)) || !is_covered(path) {
+                warnings.push((format!("{parameter}={path}"), None));
                 continue;
             }
             let last = path.rsplit('.').next().unwrap_or(path);
@@ -70,9 +71,8 @@ pub(crate) fn unmatched_paths(
                 Some(name) => format!("did you mean `.{name}`?"),
                 None => "check the spelling, and start a package name with a dot".to_owned(),
             };
-            warnings.push(Problem::new(format!(
-                "parameter `{parameter}`: `{path}` matches no {expected}; {remedy}"
-            )));
+            let text = format!("parameter `{parameter}`: `{path}` matches no {expected}; {remedy}");
+            warnings.push((format!("{parameter}={path}"), Some(Problem::new(text))));
         }
     };
     let p = parameters;
@@ -143,9 +143,9 @@ pub(crate) fn unmatched_paths(
 }
 
 /// Lists all elements under the names that paths are matched against.
-fn elements(sources: &[&Source], parameters: &Parameters) -> Vec<(Kind, String)> {
+fn elements(sources: &Sources, parameters: &Parameters) -> Vec<(Kind, String)> {
     let mut all = Vec::new();
-    for file in sources.iter().map(|source| source.element()) {
+    for file in sources.iter().map(Source::element) {
         for message in file.all_messages() {
             if is_map_entry(message.proto) {
                 continue;

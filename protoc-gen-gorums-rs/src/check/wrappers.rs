@@ -54,10 +54,18 @@ fn field_types(rust: &str) -> Option<&'static [Type]> {
     let rust = rust.replace(' ', "");
     let name = match rust.strip_prefix("::") {
         Some(path) => {
-            let modules = ["primitive::", "string::", "vec::", "bytes::"];
+            let modules = ["primitive::", "string::", "vec::", "bytes::", "codegen::"];
             let (krate, _) = path.split_once("::")?;
-            let is_standard =
-                ["std", "core", "alloc", "bytes", "prost", "gorums_runtime"].contains(&krate);
+            let is_standard = [
+                "std",
+                "core",
+                "alloc",
+                "bytes",
+                "prost",
+                "tonic",
+                "gorums_runtime",
+            ]
+            .contains(&krate);
             let name = modules.iter().find_map(|it| path.rsplit_once(it));
             name.filter(|_| is_standard)?.1
         }
@@ -68,12 +76,26 @@ fn field_types(rust: &str) -> Option<&'static [Type]> {
         "bool" => &[Type::Bool],
         "f32" => &[Type::Float],
         "f64" => &[Type::Double],
-        "i32" => &[Type::Int32, Type::Enum],
-        "i64" => &[Type::Int64, Type::Int32, Type::Enum],
-        "u32" => &[Type::Uint32],
-        "u64" => &[Type::Uint64, Type::Uint32],
+        "i32" => &[Type::Int32, Type::Enum, Type::Bool],
+        "u32" => &[Type::Uint32, Type::Bool],
+        "i64" => &[
+            Type::Int64,
+            Type::Uint64,
+            Type::Int32,
+            Type::Uint32,
+            Type::Enum,
+            Type::Bool,
+        ],
+        "u64" => &[
+            Type::Uint64,
+            Type::Int64,
+            Type::Int32,
+            Type::Uint32,
+            Type::Enum,
+            Type::Bool,
+        ],
         "String" => &[Type::String],
-        "Vec<u8>" | "Bytes" => &[Type::Bytes, Type::String],
+        "Vec<u8>" | "Bytes" => &[Type::Bytes, Type::String, Type::Message],
         _ => return None,
     })
 }

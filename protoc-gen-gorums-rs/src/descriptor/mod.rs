@@ -6,10 +6,9 @@ mod fields;
 pub(crate) mod mirror;
 mod source;
 mod sources;
-mod union;
 
 pub(crate) use element::{Element, embedded_message, in_oneof, is_map_entry};
 pub(crate) use fields::{Value, read as read_fields};
 pub(crate) use source::{Source, qualified};
-pub(crate) use sources::Sources;
 pub use sources::split_descriptor_set;
+pub(crate) use sources::{Sources, WELL_KNOWN};

@@ -59,12 +59,12 @@ impl Sources {
         Ok(Self::new(sources, to_generate.iter().cloned().collect()))
     }
 
-    pub(super) fn new(files: Vec<Source>, to_generate: HashSet<String>) -> Self {
+    pub(crate) fn new(files: Vec<Source>, to_generate: HashSet<String>) -> Self {
         Self { files, to_generate }
     }
 
     /// Returns whether `file` is among the files to generate.
-    pub(super) fn is_requested(&self, file: &Source) -> bool {
+    pub(crate) fn is_requested(&self, file: &Source) -> bool {
         self.to_generate.contains(file.name())
     }
 
@@ -132,7 +132,7 @@ impl Sources {
 }
 
 /// The package of the well-known types.
-pub(super) const WELL_KNOWN: &str = "google.protobuf";
+pub(crate) const WELL_KNOWN: &str = "google.protobuf";
 
 /// Splits an encoded `google.protobuf.FileDescriptorSet` into encoded file descriptors for
 /// [`generate`](crate::generate). Latin-1 comments are converted to UTF-8.

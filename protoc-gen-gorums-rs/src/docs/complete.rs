@@ -14,8 +14,11 @@ use crate::descriptor::{Element, in_oneof};
 use crate::parameters::any_matches;
 
 /// Adds a source location for every element. Comments are moved to `docs` and replaced with placeholders.
+///
+/// Unless the code `may_allow_missing_docs`, a type or member without a comment gets an empty one. A crate may forbid that lint.
 pub(crate) fn complete(
     file: &mut FileDescriptorProto,
+    may_allow_missing_docs: bool,
     disabled: &[String],
     deprecated: &Deprecated,
     docs: &mut Docs,
@@ -28,6 +31,7 @@ pub(crate) fn complete(
         .collect();
     let mut completion = Completion {
         known,
+        may_allow_missing_docs,
         disabled,
         deprecated,
         docs,
@@ -41,9 +45,11 @@ pub(crate) fn complete(
         completion.enumeration(&item);
     }
     for service in declared.services() {
-        completion.document(&service);
+        let comment = completion.take_comment(&service);
+        completion.locate(&service, comment, Vec::new());
         for method in service.methods() {
-            completion.document(&method);
+            let comment = completion.take_comment(&method);
+            completion.locate(&method, comment, Vec::new());
         }
     }
     file.source_code_info = Some(SourceCodeInfo {
@@ -55,6 +61,7 @@ const DEPRECATED: &str = "#[deprecated]";
 
 struct Completion<'a> {
     known: HashMap<Vec<i32>, Location>,
+    may_allow_missing_docs: bool,
     disabled: &'a [String],
     deprecated: &'a Deprecated,
     docs: &'a mut Docs,
@@ -62,7 +69,7 @@ struct Completion<'a> {
 }
 
 impl Completion<'_> {
-    /// Records the element's comment, and returns whether it has a comment.
+    /// Records a member's comment, and returns whether it has a comment.
     fn document<T>(&mut self, element: &Element<'_, T>) -> bool {
         let lines = self.take_comment(element);
         let is_documented = !lines.is_empty();
@@ -70,7 +77,7 @@ impl Completion<'_> {
         is_documented
     }
 
-    /// Records a type's comment and `attributes`. One more attribute silences `missing_docs` for the type and its members.
+    /// Records a type's comment and `attributes`. One more attribute silences the lint for the type and its members.
     fn document_type<T>(
         &mut self,
         element: &Element<'_, T>,
@@ -79,7 +86,10 @@ impl Completion<'_> {
     ) {
         let lines = self.take_comment(element);
         if lines.is_empty() || !has_documented_members {
-            attributes.push("#[allow(missing_docs)]");
+            attributes.push(match self.may_allow_missing_docs {
+                true => "#[allow(missing_docs)]",
+                false => "#[allow(clippy::empty_docs)]",
+            });
         }
         self.record(element, lines, attributes);
     }
@@ -102,6 +112,18 @@ impl Completion<'_> {
     }
 
     fn record<T>(
+        &mut self,
+        element: &Element<'_, T>,
+        mut lines: Vec<String>,
+        attributes: Vec<&'static str>,
+    ) {
+        if lines.is_empty() && !self.may_allow_missing_docs {
+            lines.push(String::new());
+        }
+        self.locate(element, lines, attributes);
+    }
+
+    fn locate<T>(
         &mut self,
         element: &Element<'_, T>,
         lines: Vec<String>,
@@ -196,7 +218,7 @@ mod tests {
     fn comments(mut file: FileDescriptorProto, disabled: &[String]) -> Vec<String> {
         let mut docs = Docs::default();
         let none = Deprecated::default();
-        complete(&mut file, disabled, &none, &mut docs);
+        complete(&mut file, true, disabled, &none, &mut docs);
         let info = file.source_code_info.unwrap();
         info.location
             .into_iter()
@@ -215,7 +237,13 @@ mod tests {
     fn every_element_has_one_location_even_without_source_information() {
         let mut file = file(&[]);
         file.source_code_info = None;
-        complete(&mut file, &[], &Deprecated::default(), &mut Docs::default());
+        complete(
+            &mut file,
+            true,
+            &[],
+            &Deprecated::default(),
+            &mut Docs::default(),
+        );
         let paths: Vec<_> = file
             .source_code_info
             .unwrap()
