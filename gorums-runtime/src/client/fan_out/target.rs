@@ -2,8 +2,10 @@
 
 use crate::client::configuration::Configuration;
 use crate::client::node::Node;
+use crate::client::options::DEFAULT_REPLY_LIMIT;
 use crate::rpc::NodeId;
 use crate::util::Tasks;
+use crate::wire::Capacity;
 
 /// The destination of a call.
 pub(crate) enum Target {
@@ -27,6 +29,15 @@ impl Target {
             Self::Node(node) => node.tasks(),
         }
     }
+}
+
+/// Returns the limit on the streamed replies that a call to `nodes` buffers for each.
+#[inline]
+pub(crate) fn reply_limit(nodes: &[Node]) -> Capacity {
+    let node = nodes.first();
+    node.map_or(DEFAULT_REPLY_LIMIT, |node| {
+        node.message_options().reply_limit
+    })
 }
 
 /// The nodes that a call contacts next.
