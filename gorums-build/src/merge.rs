@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, thread};
 
-use protoc_gen_gorums_rs::{Coverage, MergeError, Parameters, Unit};
+use protoc_gen_gorums_rs::{Coverage, GeneratedFile, Parameters, Redeclared, Unit};
 
 use crate::error::Error;
 use crate::output;
@@ -54,84 +54,175 @@ impl Call {
 
     /// Returns whether this call has all the inputs of `earlier`, and so replaces its output on purpose.
     fn supersedes(&self, earlier: &Self) -> bool {
-        let paths = self.input.paths();
+        let (paths, earlier_paths) = (self.input.paths(), earlier.input.paths());
+        let (names, earlier_names) = (&self.descriptors.names, &earlier.descriptors.names);
         self.input.descriptor_set == earlier.input.descriptor_set
-            && (earlier.input.paths().iter()).all(|path| paths.contains(path))
+            && if earlier_paths.is_empty() {
+                earlier_names.iter().all(|name| names.contains(name))
+            } else {
+                earlier_paths.iter().all(|path| paths.contains(path))
+            }
     }
 }
 
 /// Writes the code of `call`, merged with that of the earlier calls whose files it would overwrite.
 pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error> {
-    let mut files = call.unit.generate()?;
+    let files = call.unit.generate()?;
     output::create_directory(directory)?;
     let directory = directory.canonicalize().map_err(Error::io(directory))?;
     let mut writers = writers();
-    let earlier_calls = |path: &Path| {
-        let mut earlier = writers.get(path).cloned().unwrap_or_default();
-        earlier.retain(|_, it| !call.supersedes(it));
-        earlier
+    let mut merge = Merge {
+        call,
+        directory: &directory,
+        writers: &writers,
+        files,
+        merged: Calls::new(),
+        overwritten: BTreeMap::new(),
     };
-    let (mut merged, mut replaced) = (Calls::new(), Vec::new());
-    // A merge can add files that belong to yet another call, so start over after each one.
-    let warnings = 'scan: loop {
-        let mut warnings = Vec::new();
-        for file in &files {
-            let path = directory.join(&file.name);
-            let mut earlier = earlier_calls(&path);
-            earlier.retain(|number, _| !merged.contains_key(number));
-            let old = (!earlier.is_empty()).then(|| fs::read_to_string(&path));
-            let Some(old) = old.and_then(Result::ok).filter(|old| *old != file.content) else {
-                continue;
-            };
-            earlier.extend(merged.clone());
-            let overwrite = |item: &str, reason: &str| Error::Overwrite {
-                path: path.clone(),
-                item: item.trim().to_owned(),
-                reason: reason.to_owned(),
-            };
-            // A lost item is no error, because the program may not use it. If it does, it fails to compile.
-            let lost = || lost_item(&old, &file.content);
-            let units: Vec<_> = earlier.values().map(|call| &call.unit).collect();
-            match call
-                .unit
-                .merge(&units)
-                .map(|(unit, names)| (unit.generate(), names))
-            {
-                Ok((Ok(all), names)) => {
-                    replaced = names.iter().map(|name| overwrite(name, CONFLICT)).collect();
-                    (files, merged) = (all, earlier);
-                    continue 'scan;
-                }
-                Ok((Err(problems), _)) => {
-                    warnings.push(overwrite(
-                        lost().unwrap_or(&file.name),
-                        &problems.to_string(),
-                    ));
-                }
-                Err(MergeError::Parameters) => {
-                    warnings
-                        .extend(lost().map(|it| overwrite(it, "they have different parameters")));
-                }
-                // The code of the earlier call would compile, but send the wrong type.
-                Err(MergeError::Conflict(name)) => return Err(overwrite(&name, CONFLICT)),
-            }
-        }
-        break warnings;
-    };
-    replaced.iter().chain(&warnings).for_each(output::warn);
-    merged.insert(call.number, Arc::clone(call));
-    let covered = files.iter().map(|file| {
-        let (path, mut calls) = (directory.join(&file.name), merged.clone());
-        // An unchanged file still covers its earlier calls.
-        if fs::read_to_string(&path).is_ok_and(|old| old == file.content) {
-            calls.extend(earlier_calls(&path));
-        }
-        (path, calls)
-    });
-    let covered: Vec<_> = covered.collect();
-    output::write(&directory, &files)?;
+    // A merge can add files that belong to yet another call.
+    while merge.absorb_earlier_calls() {}
+    merge.check()?.iter().for_each(output::warn);
+    let covered = merge.covered_calls();
+    output::write(&directory, &merge.files)?;
     writers.extend(covered);
     Ok(())
+}
+
+/// The output of a call, and its effect on the earlier calls.
+struct Merge<'a> {
+    call: &'a Arc<Call>,
+    directory: &'a Path,
+    writers: &'a BTreeMap<PathBuf, Calls>,
+    files: Vec<GeneratedFile>,
+    /// The earlier calls that `files` include.
+    merged: Calls,
+    /// The earlier calls that cannot be merged, with the reasons.
+    overwritten: BTreeMap<usize, String>,
+}
+
+impl Merge<'_> {
+    /// Returns the earlier calls that a file covers, except for the superseded ones.
+    fn earlier_calls(&self, name: &str) -> Calls {
+        let earlier = self.writers.get(&self.directory.join(name));
+        let mut earlier = earlier.cloned().unwrap_or_default();
+        earlier.retain(|_, it| !self.call.supersedes(it));
+        earlier
+    }
+
+    fn old_content(&self, file: &GeneratedFile) -> Option<String> {
+        fs::read_to_string(self.directory.join(&file.name)).ok()
+    }
+
+    /// Returns the files that would change, with their old contents and their earlier calls.
+    fn changes(&self) -> impl Iterator<Item = (&GeneratedFile, String, Calls)> {
+        self.files.iter().filter_map(|file| {
+            let calls = Some(self.earlier_calls(&file.name)).filter(|it| !it.is_empty())?;
+            let old = self.old_content(file).filter(|old| *old != file.content)?;
+            Some((file, old, calls))
+        })
+    }
+
+    /// Merges the calls whose files would change, as far as possible. Returns `false` if there are none left.
+    fn absorb_earlier_calls(&mut self) -> bool {
+        let mut calls: Calls = self.changes().flat_map(|(_, _, calls)| calls).collect();
+        calls.retain(|it, _| !self.merged.contains_key(it) && !self.overwritten.contains_key(it));
+        if calls.is_empty() {
+            return false;
+        }
+        for (&number, earlier) in &calls {
+            let obstacle = self.obstacle(earlier);
+            self.overwritten
+                .extend(obstacle.map(|reason| (number, reason.to_owned())));
+        }
+        calls.retain(|number, _| !self.overwritten.contains_key(number));
+        if calls.is_empty() {
+            return true;
+        }
+        let mut all = self.merged.clone();
+        all.extend(calls.clone());
+        let units: Vec<_> = all.values().map(|call| &call.unit).collect();
+        match self.call.unit.merge(&units).generate() {
+            Ok(mut files) => {
+                // An earlier call must not take back a file that a later one has overwritten.
+                files.retain(|file| {
+                    let writers = self.writers.get(&self.directory.join(&file.name));
+                    self.files.iter().any(|own| own.name == file.name)
+                        || writers.is_none_or(|it| it.keys().any(|it| all.contains_key(it)))
+                });
+                (self.files, self.merged) = (files, all);
+            }
+            Err(problems) => {
+                let reasons = calls.into_keys().map(|it| (it, problems.to_string()));
+                self.overwritten.extend(reasons);
+            }
+        }
+        true
+    }
+
+    /// Returns the reason why `earlier` cannot be merged.
+    fn obstacle(&self, earlier: &Call) -> Option<&'static str> {
+        if earlier.unit.parameters() != self.call.unit.parameters() {
+            return Some("they have different parameters");
+        }
+        // Two versions of one package, for example. The build script may have copied the first one's code elsewhere.
+        let is_other_version = |it: &Redeclared| !it.is_imported && !it.broken_files.is_empty();
+        let redeclared = earlier.unit.redeclared_by(&self.call.unit);
+        redeclared.iter().any(is_other_version).then_some(CONFLICT)
+    }
+
+    /// Returns a warning for each loss. A loss is no error, because a program that uses a lost item fails to compile.
+    ///
+    /// # Errors
+    ///
+    /// If the remaining code of an earlier call would compile, but send the wrong type.
+    fn check(&self) -> Result<Vec<Error>, Error> {
+        let overwrite = |file: &str, item: &str, reason: &str| Error::Overwrite {
+            path: self.directory.join(file),
+            item: item.trim().to_owned(),
+            reason: reason.to_owned(),
+        };
+        let (mut warnings, mut affected) = (Vec::new(), Calls::new());
+        for (file, old, calls) in self.changes() {
+            let reason = calls.keys().find_map(|it| self.overwritten.get(it));
+            if let Some(reason) = reason
+                && let Some(item) = lost_item(&old, &file.content)
+            {
+                warnings.push(overwrite(&file.name, item, reason));
+            }
+            affected.extend(calls);
+        }
+        let mut reported = HashSet::new();
+        for (number, earlier) in affected {
+            let survives = |name: &String| {
+                self.merged.contains_key(&number) || self.files.iter().all(|it| it.name != *name)
+            };
+            for redeclared in earlier.unit.redeclared_by(&self.call.unit) {
+                let problem = overwrite(&redeclared.file, &redeclared.name, CONFLICT);
+                if redeclared.broken_files.iter().any(survives) {
+                    return Err(problem);
+                }
+                warnings.extend(reported.insert(redeclared.name).then_some(problem));
+            }
+        }
+        Ok(warnings)
+    }
+
+    /// Returns the calls that each file covers once it is written.
+    fn covered_calls(&self) -> Vec<(PathBuf, Calls)> {
+        let covered = self.files.iter().map(|file| {
+            let mut calls = self.merged.clone();
+            calls.insert(self.call.number, Arc::clone(self.call));
+            // An unchanged file still covers its earlier calls.
+            if self
+                .old_content(file)
+                .is_some_and(|old| old == file.content)
+            {
+                calls.extend(self.earlier_calls(&file.name));
+            }
+            (self.directory.join(&file.name), calls)
+        });
+        covered.collect()
+    }
 }
 
 /// Writes the descriptors of `call` to `path`, after those of the earlier calls that wrote there.

@@ -232,9 +232,12 @@ pub(crate) fn declared_names(file: &[u8]) -> impl Iterator<Item = String> {
         service,
         extension,
     } = FileOutline::decode(file).unwrap_or_default();
-    let all = [message_type, enum_type, service, extension]
+    // The values of an enum are siblings of the enum.
+    let enums = enum_type
         .into_iter()
-        .flatten();
+        .flat_map(|EnumOutline { name, value }| value.into_iter().chain([Named { name }]));
+    let all = [message_type, service, extension].into_iter().flatten();
+    let all = all.chain(enums);
     all.map(move |it| format!("{package}.{}", it.name))
 }
 
@@ -258,11 +261,20 @@ struct FileOutline {
     #[prost(message, repeated, tag = "4")]
     message_type: Vec<Named>,
     #[prost(message, repeated, tag = "5")]
-    enum_type: Vec<Named>,
+    enum_type: Vec<EnumOutline>,
     #[prost(message, repeated, tag = "6")]
     service: Vec<Named>,
     #[prost(message, repeated, tag = "7")]
     extension: Vec<Named>,
+}
+
+/// `google.protobuf.EnumDescriptorProto`, reduced to names.
+#[derive(Message)]
+struct EnumOutline {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(message, repeated, tag = "2")]
+    value: Vec<Named>,
 }
 
 /// Any descriptor, reduced to its name. The generator reports errors in the other fields.

@@ -189,6 +189,8 @@ fn only_wrappers_map_to_primitive_types() {
         ("u64", "optional uint64 n = 1;", true),
         ("u64", "optional uint32 n = 1;", true),
         ("u64", "optional int64 n = 1;", true),
+        ("u32", "optional int32 n = 1;", true),
+        ("i32", "optional uint32 n = 1;", true),
         ("()", "", true),
         ("::std::string::String", "optional string s = 1;", true),
         ("crate::string::String", "optional int32 n = 1;", true),
@@ -222,6 +224,14 @@ fn only_wrappers_map_to_primitive_types() {
             }
         }
     }
+}
+
+#[test]
+fn unused_message_maps_to_any_primitive_type() {
+    let project =
+        Project::new().proto("a.proto", "message W { optional bool b = 1; } message M {}");
+    let builder = protox().parameters(Parameters::new().extern_path(".p.W", "()"));
+    project.compile(builder, "a.proto").unwrap();
 }
 
 #[test]

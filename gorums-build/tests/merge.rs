@@ -208,7 +208,18 @@ fn later_declaration_wins_if_the_earlier_call_is_unharmed() {
             types("uint64 n = 1; string s = 2;", "float b = 1;"),
             Some("pub b: f32"),
         ),
+        (
+            types("uint64 renamed = 1; string s = 2;", "bool b = 1;"),
+            Some("pub renamed: u64"),
+        ),
         (types("uint64 n = 1;", "bool b = 1;"), None),
+        (
+            types(
+                "uint64 other = 1; string s = 2; uint64 n = 3;",
+                "bool b = 1;",
+            ),
+            None,
+        ),
         (types("uint64 n = 3; string s = 2;", "bool b = 1;"), None),
         (
             types("repeated uint64 n = 1; string s = 2;", "bool b = 1;"),
@@ -251,6 +262,108 @@ fn unchanged_file_keeps_protecting_its_first_call() {
     assert!(matches!(result, Err(Error::Overwrite { .. })), "{result:?}");
 }
 
+/// Compiles each proto with its parameters, and returns the result of the last call.
+fn compile_all(project: &Project, calls: &[(&str, &str)]) -> Result<(), Error> {
+    let ((parameters, name), earlier) = calls.split_last().unwrap();
+    for (parameters, name) in earlier {
+        project.compile(parameters, name).unwrap();
+    }
+    project.compile(parameters, name)
+}
+
+const USES_ID: &str = "package x; import 'types.proto'; message M { p.Id id = 1; }";
+
+#[test]
+fn call_with_other_parameters_does_not_stop_later_merges() {
+    let project = Project::new(&[
+        ("x.proto", USES_ID),
+        ("types.proto", NUMBER_ID),
+        ("tag.proto", "package p; message Tag {}"),
+    ]);
+    let calls = [
+        ("client=false", "x.proto"),
+        ("", "types.proto"),
+        ("", "tag.proto"),
+    ];
+    compile_all(&project, &calls).unwrap();
+    let code = project.code("p.rs");
+    assert!(
+        code.contains("struct Id") && code.contains("struct Tag"),
+        "{code}"
+    );
+}
+
+#[test]
+fn merge_does_not_take_back_an_overwritten_file() {
+    let project = Project::new(&[
+        ("x.proto", USES_ID),
+        ("types.proto", "package p; message Id { bytes data = 1; }"),
+        ("more.proto", "package x; message More {}"),
+    ]);
+    let calls = [
+        ("", "x.proto"),
+        ("bytes=.", "types.proto"),
+        ("", "more.proto"),
+    ];
+    compile_all(&project, &calls).unwrap();
+    assert!(project.code("p.rs").contains("::Bytes"));
+    assert!(project.code("x.rs").contains("struct M "));
+}
+
+#[test]
+fn call_in_between_does_not_hide_a_conflict() {
+    let project = Project::new(&[
+        ("x.proto", USES_ID),
+        ("y.proto", "package y; import 'types.proto'; message M {}"),
+        ("types.proto", NUMBER_ID),
+        ("ids.proto", TEXT_ID),
+    ]);
+    let result = compile_all(
+        &project,
+        &[("", "x.proto"), ("", "y.proto"), ("", "ids.proto")],
+    );
+    assert!(matches!(result, Err(Error::Overwrite { .. })), "{result:?}");
+}
+
+#[test]
+fn changed_type_is_accepted_if_no_remaining_code_sends_it() {
+    let own = |field: &str, service: &str| {
+        format!(
+            "import 'types.proto'; message R {{ {field} n = 1; }}
+             service {service} {{ rpc Get(R) returns (R); }}"
+        )
+    };
+    let (own_a, own_b) = (own("uint64", "A"), own("string", "B"));
+    let unused = "message Old { Detail detail = 1; } message Detail { bool b = 1; }";
+    let (with_unused, changed_unused) = (
+        format!("{NUMBER_ID} {unused}"),
+        format!("{NUMBER_ID} message Detail {{ string s = 2; }}"),
+    );
+    let with_more = format!("{NUMBER_ID} message More {{}}");
+    for (parameters, [a, a_types, b, b_types], keeps_a) in [
+        ("", [A, &with_unused, B, &changed_unused], true),
+        ("client=false", [A, NUMBER_ID, B, TEXT_ID], false),
+        ("", [&own_a, NUMBER_ID, &own_b, NUMBER_ID], false),
+        (
+            "default_package_filename=a",
+            [&own_a, NUMBER_ID, &own_b, &with_more],
+            true,
+        ),
+    ] {
+        let project = Project::new(&[
+            ("a/a.proto", a),
+            ("a/types.proto", a_types),
+            ("b/b.proto", b),
+            ("b/types.proto", b_types),
+        ]);
+        compile_all(&project, &[(parameters, "a/a.proto"), ("", "b/b.proto")]).unwrap();
+        let code: Vec<_> = files(&project.path("out")).into_values().collect();
+        let code = String::from_utf8(code.concat()).unwrap();
+        let has = ["mod a_gorums", "mod b_gorums"].map(|it| code.contains(it));
+        assert_eq!(has, [keeps_a, true], "{parameters}: {a}");
+    }
+}
+
 #[test]
 fn recompiling_an_edited_file_replaces_only_its_code() {
     let project = Project::new(&[("a.proto", A), ("b.proto", B), ("types.proto", NUMBER_ID)]);
@@ -279,6 +392,13 @@ fn descriptor_set_declares_no_type_twice() {
     assert_eq!(
         compile("both", "a.proto", ""),
         compile("last", "a.proto", "")
+    );
+    project.write("colour.proto", "enum Colour { UNKNOWN = 0; }");
+    project.write("shape.proto", "enum Shape { UNKNOWN = 0; }");
+    compile("enums", "colour.proto", "");
+    assert_eq!(
+        compile("enums", "shape.proto", ""),
+        compile("shape", "shape.proto", "")
     );
 }
 

@@ -32,6 +32,7 @@ mod parameters;
 mod plugin;
 mod problem;
 mod problems;
+mod redeclared;
 #[cfg(test)]
 mod testing;
 mod union;
@@ -46,10 +47,7 @@ pub use problem::Problem;
 pub use problems::Problems;
 // For gorums-build, and not part of the stable API.
 #[doc(hidden)]
-pub use {
-    check::Coverage,
-    unit::{MergeError, Unit},
-};
+pub use {check::Coverage, redeclared::Redeclared, unit::Unit};
 
 /// The contents of `gorums.proto`, which declares the method options.
 pub const GORUMS_PROTO: &str = include_str!("../proto/gorums.proto");

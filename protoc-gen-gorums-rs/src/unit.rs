@@ -9,7 +9,8 @@ use crate::output::{Cache, GeneratedFile};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
-use crate::union::{Union, union};
+use crate::redeclared::{Redeclared, Run};
+use crate::union::union;
 
 /// Decoded descriptors and valid parameters.
 #[derive(Debug)]
@@ -17,15 +18,6 @@ pub struct Unit {
     sources: Sources,
     parameters: Parameters,
     cache: Cache,
-}
-
-/// The reason why units cannot be merged.
-#[derive(Debug)]
-pub enum MergeError {
-    /// A unit uses this type, and a later one declares it incompatibly.
-    Conflict(String),
-    /// The units have different parameters.
-    Parameters,
 }
 
 impl Unit {
@@ -49,27 +41,30 @@ impl Unit {
         })
     }
 
-    /// Returns a unit with the files of `earlier` and `self`, which reuses the code that they have generated. Also returns
-    /// the names of the unused declarations that it replaces with incompatible ones.
-    ///
-    /// # Errors
-    ///
-    /// Returns a conflict in preference to a difference in the parameters.
-    pub fn merge(&self, earlier: &[&Self]) -> Result<(Self, Vec<String>), MergeError> {
+    /// Returns the parameters.
+    pub fn parameters(&self) -> &Parameters {
+        &self.parameters
+    }
+
+    /// Returns a unit with the files of `earlier` and `self` and the parameters of `self`. It reuses the code that they have
+    /// generated, so their parameters must be equal.
+    #[must_use]
+    pub fn merge(&self, earlier: &[&Self]) -> Self {
         let units = || earlier.iter().copied().chain([self]);
-        let is_generated = |name: &str| units().all(|unit| !unit.parameters.is_extern(name));
-        let runs = units().rev().map(|unit| &unit.sources);
-        let Union { sources, replaced } =
-            union(runs, is_generated).map_err(MergeError::Conflict)?;
-        if units().any(|unit| unit.parameters != self.parameters) {
-            return Err(MergeError::Parameters);
-        }
-        let merged = Self {
-            sources,
+        Self {
+            sources: union(units().rev().map(|unit| &unit.sources)),
             parameters: self.parameters.clone(),
             cache: Cache::union(units().map(|unit| &unit.cache)),
-        };
-        Ok((merged, replaced))
+        }
+    }
+
+    /// Returns the declarations that the output of `later` replaces with different ones.
+    pub fn redeclared_by(&self, later: &Self) -> Vec<Redeclared> {
+        let [earlier, later] = [self, later].map(|unit| Run {
+            sources: &unit.sources,
+            parameters: &unit.parameters,
+        });
+        earlier.redeclared_by(later)
     }
 
     /// Generates the unit's files, sorted by name.

@@ -29,7 +29,7 @@ pub(super) fn check(sources: &Sources, parameters: &Parameters, problems: &mut P
                     other = other.or_else(|| {
                         matches(path, &message.full_name).then(|| message.full_name.clone())
                     });
-                } else if !is_wrapper(message.proto, types) {
+                } else if !is_wrapper(message.proto, types) && is_used(sources, path) {
                     problems.push(source.problem_of(message, data_loss(rust, types)));
                 }
             }
@@ -47,6 +47,17 @@ pub(super) fn check(sources: &Sources, parameters: &Parameters, problems: &mut P
             )));
         }
     }
+}
+
+/// Returns whether a field or method has the type `path`.
+fn is_used(sources: &Sources, path: &str) -> bool {
+    sources.iter().any(|source| {
+        let messages = source.element().all_messages();
+        let mut fields = messages.iter().flat_map(|it| &it.proto.field);
+        let mut methods = source.proto.service.iter().flat_map(|it| &it.method);
+        fields.any(|it| it.type_name() == path)
+            || methods.any(|it| it.input_type() == path || it.output_type() == path)
+    })
 }
 
 /// Returns the types of field that the Rust type holds without loss, or `None` if it is not a primitive of prost's.
@@ -76,8 +87,8 @@ fn field_types(rust: &str) -> Option<&'static [Type]> {
         "bool" => &[Type::Bool],
         "f32" => &[Type::Float],
         "f64" => &[Type::Double],
-        "i32" => &[Type::Int32, Type::Enum, Type::Bool],
-        "u32" => &[Type::Uint32, Type::Bool],
+        "i32" => &[Type::Int32, Type::Uint32, Type::Enum, Type::Bool],
+        "u32" => &[Type::Uint32, Type::Int32, Type::Enum, Type::Bool],
         "i64" => &[
             Type::Int64,
             Type::Uint64,
