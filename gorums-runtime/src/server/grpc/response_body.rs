@@ -108,7 +108,7 @@ struct GrpcResponse {
 }
 
 impl ResponseSource for GrpcResponse {
-    /// With 4096 concurrent calls, HTTP/2 holds at most 128 MiB per connection.
+    /// With 4096 concurrent calls, HTTP/2 holds at most 128 MiB for a connection whose window is closed.
     const MAX_CHUNK_BYTES: usize = 32 * 1024;
 
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {

@@ -114,11 +114,12 @@ impl<T: Send + Sync + 'static> Handlers<T> {
                             handler.clone(),
                         );
                         // A panic or rejection must not lose the following requests.
-                        if let Err(status) = guarded(&M::DESCRIPTOR, future).await
+                        let result = guarded(&M::DESCRIPTOR, future).await;
+                        if let Err(report) = result.map_err(|it| RpcStatus::from_status(&it))
                             && let Some(failures) = &failures
                         {
                             // This fails only if the stream has ended, which the client reports.
-                            let _ = failures.send(RpcStatus::from_status(&status)).await;
+                            let _ = failures.send(report).await;
                         }
                     }
                     Ok(AnyMessage::new(M::Reply::default()))
