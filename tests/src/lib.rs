@@ -3,7 +3,9 @@
 use std::thread;
 use std::time::Duration;
 
+use futures::{FutureExt, StreamExt};
 use gorums_runtime::Transport;
+use gorums_runtime::errors::{NodeError, NodeErrors};
 
 pub mod authority;
 pub mod courier;
@@ -29,9 +31,19 @@ pub use golden::{register, streaming};
 pub use gorums_runtime;
 pub use waiting::soon;
 
+/// One millisecond.
+pub const MS: Duration = Duration::from_millis(1);
+/// One second.
+pub const SECOND: Duration = Duration::from_secs(1);
+
+/// Takes the errors that have been reported so far.
+pub fn reported(errors: &mut NodeErrors) -> Vec<NodeError> {
+    std::iter::from_fn(|| errors.next().now_or_never().flatten()).collect()
+}
+
 /// Runs all other tasks until they are idle, which is when a paused clock advances.
 pub async fn settle() {
-    tokio::time::sleep(Duration::from_millis(1)).await;
+    tokio::time::sleep(MS).await;
 }
 
 /// Runs a test over node streams, and then over plain gRPC.

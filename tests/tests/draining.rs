@@ -1,61 +1,28 @@
 //! Shutdown, connection ageing and reverse calls over a link with a delay.
 
-use std::future::ready;
-use std::io;
-use std::net::SocketAddr;
+use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::server::{Clients, StreamLimits};
-use gorums_runtime::testing::Link;
-use gorums_runtime::{Manager, ManagerBuilder, Server, Transport};
+use gorums_runtime::testing::{Link, Servers};
+use gorums_runtime::{Manager, ManagerBuilder, NodeId, Server, Transport};
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedNode};
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, Event, request, wish};
-use tests::on_both;
-use tokio::sync::{mpsc, oneshot};
-use tokio::task::JoinHandle;
+use tests::{SECOND, on_both};
 use tokio::time::{sleep, timeout};
-use tokio_stream::wrappers::UnboundedReceiverStream;
 
 const DELAY: Duration = Duration::from_millis(5);
-const SECOND: Duration = Duration::from_secs(1);
 
-/// A server at the far end of a link.
-struct Remote {
-    stop: oneshot::Sender<()>,
-    task: JoinHandle<()>,
-}
+const SERVER: NodeId = NodeId::new(1);
 
-impl Remote {
-    /// Starts `server`, and returns it with a builder for its client.
-    fn start(server: Server) -> (Self, ManagerBuilder) {
-        let link = Link::new().with_delay(DELAY).with_rate(100_000_000);
-        let (accept, accepted) = mpsc::unbounded_channel();
-        let (stop, stopped) = oneshot::channel();
-        // The server stops when its listener ends, so the listener must outlive the client.
-        let listening = accept.clone();
-        let task = tokio::spawn(async move {
-            let incoming = UnboundedReceiverStream::new(accepted).map(io::Result::Ok);
-            let served = server.serve_connections(incoming, stopped.map(drop)).await;
-            served.expect("a clean shutdown");
-            drop(listening);
-        });
-        let builder = Manager::builder().address("127.0.0.1:4000");
-        let builder = builder.connector(move |_: SocketAddr| {
-            let (client, server) = link.connect();
-            let accepted = accept.send(server).map(|()| client);
-            ready(accepted.map_err(|_| io::Error::from(io::ErrorKind::ConnectionRefused)))
-        });
-        (Self { stop, task }, builder)
-    }
-
-    /// Starts a graceful shutdown, and returns the server's task.
-    fn shut_down(self) -> JoinHandle<()> {
-        drop(self.stop);
-        self.task
-    }
+fn start(server: Server) -> (Servers, ManagerBuilder) {
+    let link = Link::new().with_delay(DELAY).with_rate(100_000_000);
+    let servers = Servers::start([(server, link)]);
+    let builder = servers.client();
+    (servers, builder)
 }
 
 async fn connect(builder: ManagerBuilder) -> (Manager, NumberedNode) {
@@ -85,7 +52,7 @@ fn ended(replica: u8, number: u64) -> Event {
 #[tokio::test(start_paused = true)]
 async fn large_reverse_replies_are_not_mixed_with_requests() {
     let (cluster, clients) = (Cluster::start(0), Clients::new());
-    let (_server, builder) = Remote::start(Server::new(cluster.router(1)).clients(clients.clone()));
+    let (_server, builder) = start(Server::new(cluster.router(1)).clients(clients.clone()));
     let (_manager, server) = connect(builder.serve(cluster.router(2))).await;
     let client = only_client(&clients).await;
     let sending = tokio::spawn(async move {
@@ -109,12 +76,12 @@ async fn shutdown_waits_for_handlers_whose_caller_has_left() {
     on_both(async |transport| {
         for waiting in [Wish::Wait, Wish::Release] {
             let mut cluster = Cluster::start(0);
-            let (server, builder) = Remote::start(Server::new(cluster.router(1)));
+            let (server, builder) = start(Server::new(cluster.router(1)));
             let (manager, node) = connect(builder.transport(transport)).await;
             node.unicast(wish(1, waiting)).await.expect("it is sent");
             cluster.event().await;
             manager.close();
-            let mut server = server.shut_down();
+            let mut server = pin!(server.shutdown(SERVER));
             timeout(SECOND, &mut server)
                 .await
                 .expect_err("the handler runs");
@@ -122,7 +89,7 @@ async fn shutdown_waits_for_handlers_whose_caller_has_left() {
             timeout(SECOND, server)
                 .await
                 .expect("it ends")
-                .expect("no panic");
+                .expect("a clean shutdown");
             assert_eq!(cluster.past_events(), [ended(1, 1)]);
         }
     })
@@ -132,7 +99,7 @@ async fn shutdown_waits_for_handlers_whose_caller_has_left() {
 #[tokio::test(start_paused = true)]
 async fn one_way_messages_that_cross_a_shutdown_are_reported() {
     let mut cluster = Cluster::start(0);
-    let (server, builder) = Remote::start(Server::new(cluster.router(1)));
+    let (server, builder) = start(Server::new(cluster.router(1)));
     let (manager, node) = connect(builder).await;
     let mut errors = manager.node_errors();
     // The reply is still being sent when the GOAWAY arrives.
@@ -144,10 +111,10 @@ async fn one_way_messages_that_cross_a_shutdown_are_reported() {
         .into_future(),
     );
     cluster.event().await;
-    let server = server.shut_down();
+    let server = server.shutdown(SERVER);
     node.unicast(request(2)).await.expect("it is sent");
     large.await.expect("no panic").expect("a reply");
-    server.await.expect("no panic");
+    server.await.expect("a clean shutdown");
     assert_eq!(cluster.past_events(), [ended(1, 1)]);
     let error = timeout(SECOND, errors.next()).await.expect("a report");
     assert!(
@@ -160,7 +127,7 @@ async fn one_way_messages_that_cross_a_shutdown_are_reported() {
 async fn shutdown_delivers_finished_replies() {
     on_both(async |transport| {
         let cluster = Cluster::start(0);
-        let (server, builder) = Remote::start(Server::new(cluster.router(1)));
+        let (server, builder) = start(Server::new(cluster.router(1)));
         let (_manager, node) = connect(builder.transport(transport)).await;
         let large = |number| Request {
             size: 1 << 20,
@@ -168,7 +135,7 @@ async fn shutdown_delivers_finished_replies() {
         };
         let calls = [1, 2, 3, 4].map(|number| tokio::spawn(node.call(large(number)).into_future()));
         sleep(SECOND).await;
-        let server = server.shut_down();
+        let server = server.shutdown(SERVER);
         cluster.gate.open();
         for reply in join_all(calls).await {
             assert_eq!(
@@ -179,7 +146,7 @@ async fn shutdown_delivers_finished_replies() {
         timeout(SECOND, server)
             .await
             .expect("it ends")
-            .expect("no panic");
+            .expect("a clean shutdown");
     })
     .await;
 }
@@ -187,17 +154,17 @@ async fn shutdown_delivers_finished_replies() {
 #[tokio::test(start_paused = true)]
 async fn cancellation_reaches_a_handler_during_shutdown() {
     let mut cluster = Cluster::start(0);
-    let (server, builder) = Remote::start(Server::new(cluster.router(1)));
+    let (server, builder) = start(Server::new(cluster.router(1)));
     let (_manager, node) = connect(builder).await;
     let call = tokio::spawn(node.call(wish(1, Wish::Cancelled)).into_future());
     cluster.event().await;
-    let server = server.shut_down();
+    let server = server.shutdown(SERVER);
     sleep(SECOND).await;
     call.abort();
     timeout(SECOND, server)
         .await
         .expect("it ends")
-        .expect("no panic");
+        .expect("a clean shutdown");
     assert_eq!(cluster.past_events(), [ended(1, 1)]);
 }
 
@@ -206,7 +173,7 @@ async fn cancellation_reaches_handlers_in_both_directions_after_goaway() {
     for replica in [1, 2] {
         let (mut cluster, clients) = (Cluster::start(0), Clients::new());
         let server = Server::new(cluster.router(1)).clients(clients.clone());
-        let (_server, builder) = Remote::start(ageing(server));
+        let (_server, builder) = start(ageing(server));
         let (_manager, server) = connect(builder.serve(cluster.router(2))).await;
         let callee = if replica == 1 {
             server
@@ -228,7 +195,7 @@ async fn a_backlog_outlasts_the_grace_period_after_goaway() {
     for limits in [StreamLimits::new(), StreamLimits::new().backlog(2, 1 << 20)] {
         let mut cluster = Cluster::start(0);
         let server = Server::new(cluster.router(1).stream_limits(limits));
-        let (_server, builder) = Remote::start(ageing(server));
+        let (_server, builder) = start(ageing(server));
         let (_manager, node) = connect(builder).await;
         for number in 1..50 {
             node.unicast(wish(number, Wish::Wait))
@@ -274,7 +241,7 @@ async fn a_panic_in_a_one_way_handler_is_reported() {
 async fn reverse_calls_behind_a_full_backlog_survive_goaway() {
     let (mut cluster, clients) = (Cluster::start(0), Clients::new());
     let server = Server::new(cluster.router(1)).clients(clients.clone());
-    let (_server, builder) = Remote::start(ageing(server));
+    let (_server, builder) = start(ageing(server));
     let limits = StreamLimits::new().backlog(1, 1 << 20);
     let _connected = connect(builder.serve(cluster.router(2).stream_limits(limits))).await;
     let client = only_client(&clients).await;

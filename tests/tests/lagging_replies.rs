@@ -1,43 +1,28 @@
 //! A server whose client receives its replies slowly or not at all.
 
-use std::future::{pending, ready};
+use std::future::pending;
 use std::io;
-use std::net::SocketAddr;
-use std::time::Duration;
 
-use futures::channel::mpsc;
 use futures::{StreamExt, stream};
 use gorums_runtime::server::{Router, StreamLimits};
-use gorums_runtime::testing::Link;
+use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{Manager, Server};
 use prost::Message;
 use prost::encoding::{bytes, uint64};
+use tests::SECOND;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, Event, request, wish};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::codegen::http;
 
-const SECOND: Duration = Duration::from_secs(1);
-
 /// Serves each router behind a link with the given rate in Mbit/s.
 async fn connect(servers: impl IntoIterator<Item = (Router, u64)>) -> Manager {
-    let (mut builder, mut routes) = (Manager::builder(), Vec::new());
-    for (router, megabits) in servers {
-        let (accept, incoming) = mpsc::unbounded::<io::Result<_>>();
-        tokio::spawn(Server::new(router).serve_connections(incoming, pending()));
-        let link = Link::new()
-            .with_delay(SECOND / 200)
-            .with_rate(megabits * 1_000_000);
-        routes.push((link, accept));
-        builder = builder.address(format!("127.0.0.1:{}", routes.len()));
-    }
-    let builder = builder.connector(move |address: SocketAddr| {
-        let (link, accept) = &routes[usize::from(address.port()) - 1];
-        let (client, server) = link.connect();
-        accept.unbounded_send(Ok(server)).expect("the server runs");
-        ready(io::Result::Ok(client))
+    let servers = servers.into_iter().map(|(router, megabits)| {
+        let link = Link::new().with_delay(SECOND / 200);
+        (router, link.with_rate(megabits * 1_000_000))
     });
+    let builder = Servers::start(servers).client();
     builder.connect().await.expect("the servers are up")
 }
 

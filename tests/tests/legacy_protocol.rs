@@ -3,7 +3,6 @@
 use std::future::{pending, ready};
 use std::io;
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use futures::channel::mpsc;
 use futures::{StreamExt, stream};
@@ -13,6 +12,7 @@ use gorums_runtime::{Manager, ManagerBuilder, Server};
 use h2::RecvStream;
 use h2::server::SendResponse;
 use prost::bytes::Bytes;
+use tests::SECOND;
 use tests::numbered::Request;
 use tests::numbered::numbered_gorums::NumberedNode;
 use tests::numbered_replica::{Cluster, request};
@@ -22,7 +22,6 @@ use tonic::{Code, Status};
 
 const PATH: &str = "/ordering.Gorums/NodeStream";
 const CONTENT_TYPE: &str = "application/grpc+gorums";
-const SECOND: Duration = Duration::from_secs(1);
 
 /// Call 1 with the payload `number: 7`. Our reply has the same bytes.
 const CALL: &[u8] = b"\0\0\0\0\x1e\x1a\x08\x01\x12\x16numbered.Numbered.Call\x02\x08\x07";

@@ -12,6 +12,7 @@ use h2::client::SendRequest;
 use peak_alloc::PeakAlloc;
 use prost::Message;
 use prost::bytes::Bytes;
+use tests::SECOND;
 use tests::courier::{Courier, Host, MIB, parcel};
 use tests::generated::courier::{Parcel, Task};
 use tests::wire::StreamMessage;
@@ -24,7 +25,6 @@ static MEMORY: PeakAlloc = PeakAlloc;
 
 const BUDGET: usize = 128 * MIB;
 const CLIENTS: usize = 20;
-const SECOND: Duration = Duration::from_secs(1);
 
 fn framed(message: &impl Message) -> Bytes {
     let len = u32::try_from(message.encoded_len()).expect("it fits");

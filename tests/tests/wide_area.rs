@@ -1,33 +1,26 @@
 //! Flow control, keepalive, compression and reconnection on simulated links.
 
 use std::cell::Cell;
-use std::future::{pending, ready};
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use futures::future::join_all;
 use gorums_runtime::server::Clients;
-use gorums_runtime::testing::Link;
-use gorums_runtime::{Manager, ManagerBuilder, Server, Transport};
+use gorums_runtime::testing::{Link, Servers};
+use gorums_runtime::{ManagerBuilder, Server, Transport};
 use tests::network::Network;
 use tests::numbered::Request;
 use tests::numbered::numbered_gorums::NumberedNode;
 use tests::numbered_replica::{self, began_at, request};
-use tests::on_both;
 use tests::register::ReadRequest;
 use tests::register::register_gorums::RegisterConfiguration;
 use tests::replica::{Behaviour, Cluster};
 use tests::spec::{Count, state};
-use tokio::sync::mpsc;
+use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep, timeout};
-use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Code;
 use tonic::codec::CompressionEncoding::{Gzip, Zstd};
 
-const MS: Duration = Duration::from_millis(1);
-const SECOND: Duration = Duration::from_secs(1);
 const KIB: usize = 1024;
 const MIB: usize = 1024 * KIB;
 
@@ -41,16 +34,7 @@ fn link(kilobits: u64, round_trip_ms: u32) -> Link {
 
 /// Starts `server` at the far end of `link`, and returns a builder for its client.
 fn serve(server: Server, link: &Link) -> ManagerBuilder {
-    let (accept, accepted) = mpsc::unbounded_channel();
-    tokio::spawn(server.serve_connections(UnboundedReceiverStream::new(accepted), pending()));
-    let link = link.clone();
-    Manager::builder()
-        .address(Network::address(1))
-        .connector(move |_| {
-            let (client, server) = link.connect();
-            assert!(accept.send(io::Result::Ok(server)).is_ok());
-            ready(Ok(client))
-        })
+    Servers::start([(server, link.clone())]).client()
 }
 
 /// Returns a register server whose reads return `bytes`.

@@ -27,7 +27,7 @@ pub use crate::tonic::metadata::MetadataMap;
 pub use crate::tonic::{Code, Status, Streaming};
 pub use crate::{
     Backoff, CallOptions, Configuration, Context, Correctable, Correction, Manager, NodeId,
-    Replies, ReplySink, Retry, Server, System, Thrifty,
+    Replies, ReplySink, Retry, Server, System, Thrifty, Transport,
 };
 
 pub use crate::{guide_handlers as handlers, guide_quorum_functions as quorum_functions};

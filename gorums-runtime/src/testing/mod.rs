@@ -43,7 +43,7 @@
 //! use gorums_runtime::CallOptions;
 //!
 //! async fn greet_soon(log: &impl OneWayCalls) -> Result<(), MulticastError> {
-//!     let soon = log.with_options(CallOptions::new().with_timeout(Duration::from_millis(50)));
+//!     let soon = log.with_options(CallOptions::inherit().with_timeout(Duration::from_millis(50)));
 //!     soon.append(Entry { text: "hello".to_string() }).await
 //! }
 //!
@@ -72,6 +72,7 @@ mod link;
 mod mocks;
 mod network;
 mod replicas;
+mod servers;
 mod systems;
 
 pub use link::{Link, Socket};
@@ -79,6 +80,7 @@ pub use mocks::{
     Levels, correctable, multicast_error, node_error, quorum_call_error, undecided_call,
 };
 pub use replicas::{Replicas, replicas};
+pub use servers::Servers;
 pub use systems::{Systems, systems, systems_on, systems_with};
 
 use crate::client::call::Replies;

@@ -1,4 +1,4 @@
-//! The in-memory network under [`Replicas`](crate::testing::Replicas) and [`Systems`](crate::testing::Systems).
+//! The in-memory network under [`Servers`](crate::testing::Servers) and [`Systems`](crate::testing::Systems).
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,6 +21,19 @@ const ADDRESS_PREFIX: u32 = 0xf000_0000;
 /// Returns the address of an in-memory host.
 pub(super) fn address(id: NodeId) -> SocketAddr {
     (Ipv4Addr::from_bits(ADDRESS_PREFIX | id.get()), 1).into()
+}
+
+/// Returns the in-memory host at `address`.
+pub(super) fn host(address: SocketAddr) -> io::Result<NodeId> {
+    let IpAddr::V4(ip) = address.ip() else {
+        return Err(io::ErrorKind::AddrNotAvailable.into());
+    };
+    Ok(NodeId::new(ip.to_bits() & !ADDRESS_PREFIX))
+}
+
+/// Returns a builder for a manager whose nodes are in-memory hosts. It still needs a connector.
+pub(super) fn manager_of(hosts: impl Iterator<Item = NodeId>) -> ManagerBuilder {
+    Manager::builder().nodes(hosts.map(|id| (id, address(id).to_string())))
 }
 
 /// Listening hosts, and a [`Link`] between each pair of hosts. Clones refer to the same network.
@@ -89,19 +102,8 @@ impl Network {
         manager.connector(move |address| network.clone().connect(id, address))
     }
 
-    /// Returns a builder for a manager on host `id` whose nodes are the hosts 1 to `n`.
-    pub(super) fn client(&self, id: NodeId, n: u32) -> ManagerBuilder {
-        let nodes = (1..=n).map(NodeId::new);
-        nodes.fold(self.attach(id, Manager::builder()), |manager, node| {
-            manager.node(node, address(node).to_string())
-        })
-    }
-
     async fn connect(self, from: NodeId, address: SocketAddr) -> io::Result<Socket> {
-        let IpAddr::V4(ip) = address.ip() else {
-            return Err(io::ErrorKind::AddrNotAvailable.into());
-        };
-        let to = NodeId::new(ip.to_bits() & !ADDRESS_PREFIX);
+        let to = host(address)?;
         let link = self.link(from, to);
         loop {
             let healed = self.0.healed.notified();
@@ -110,6 +112,11 @@ impl Network {
             }
             healed.await;
         }
+        self.dial(to, &link)
+    }
+
+    /// Opens a connection to host `to` over `link`.
+    pub(super) fn dial(&self, to: NodeId, link: &Link) -> io::Result<Socket> {
         let listeners = self.0.listeners.lock();
         let listener = listeners.get(&to).ok_or(io::ErrorKind::ConnectionRefused)?;
         let _runtime = self.0.runtime.enter();

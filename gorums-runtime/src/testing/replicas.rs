@@ -1,11 +1,9 @@
 //! In-memory replicas.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
-use tokio::task::AbortHandle;
-
-use super::network::Network;
+use super::link::Link;
+use super::servers::Servers;
 use crate::client::configuration::Configuration;
 use crate::client::manager::{Manager, ManagerError};
 use crate::rpc::NodeId;
@@ -13,7 +11,7 @@ use crate::server::Server;
 use crate::server::service::{Router, Servable};
 
 /// Starts `n` in-memory replicas with the ids 1 to `n`, each created by `replica`. The manager connects to a replica on
-/// the first call. The replicas serve until the returned value is dropped.
+/// the first call. The replicas serve until the returned value is dropped. For slow links or other options, use [`Servers`].
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -40,26 +38,16 @@ pub async fn replicas<R: Servable<Router>>(
     n: u32,
     mut replica: impl FnMut(NodeId) -> R,
 ) -> Result<Replicas, ManagerError> {
-    let network = Network::new();
-    let mut replicas = Replicas {
-        manager: network.client(NodeId::new(0), n).connect_lazy().await?,
-        network,
-        servers: BTreeMap::new(),
-    };
-    for id in (1..=n).map(NodeId::new) {
-        let server = Server::new(replica(id));
-        let incoming = replicas.network.listen(id);
-        let task = tokio::spawn(server.serve_connections(incoming, std::future::pending()));
-        replicas.servers.insert(id, task.abort_handle());
-    }
-    Ok(replicas)
+    let ids = (1..=n).map(NodeId::new);
+    let servers = Servers::start(ids.map(|id| (Server::new(replica(id)), Link::new())));
+    let manager = servers.client().connect_lazy().await?;
+    Ok(Replicas { manager, servers })
 }
 
 /// In-memory replicas, started by [`replicas`].
 pub struct Replicas {
     manager: Manager,
-    network: Network,
-    servers: BTreeMap<NodeId, AbortHandle>,
+    servers: Servers,
 }
 
 impl Replicas {
@@ -74,20 +62,15 @@ impl Replicas {
     }
 
     /// Stops a replica as if its machine had failed: its connections break, and it refuses new ones. Does nothing if
-    /// there is no such replica.
+    /// there is no such replica. This corresponds to [`Systems::kill`](super::Systems::kill), whereas `Systems::stop` is graceful.
     pub fn stop(&self, id: NodeId) {
-        if let Some(server) = self.servers.get(&id) {
-            server.abort();
-            self.network.disconnect(id);
-        }
+        self.servers.kill(id);
     }
 }
 
 impl Drop for Replicas {
     fn drop(&mut self) {
-        for &id in self.servers.keys() {
-            self.stop(id);
-        }
+        self.servers.kill_all();
     }
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 
 use super::link::Link;
-use super::network::{Network, address};
+use super::network::{Network, address, manager_of};
 use crate::client::manager::ManagerBuilder;
 use crate::rpc::NodeId;
 use crate::server::Server;
@@ -163,7 +163,7 @@ impl Systems {
             self.ids().all(|system| system != id),
             "{id} is the id of a system"
         );
-        self.network.client(id, self.n)
+        self.network.attach(id, manager_of(self.ids()))
     }
 
     /// Restarts a killed or stopped system with a new replica. Does nothing if the system is running.

@@ -15,13 +15,11 @@ use tests::generated::courier::{Parcel, Task};
 use tests::streaming::transfer_client::TransferClient;
 use tests::streaming::transfer_gorums::TransferReplicaServer;
 use tests::transfer::{Replica, chunk};
-use tests::{on_both, soon};
+use tests::{SECOND, on_both, soon};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::codec::CompressionEncoding::Gzip;
 use tonic::{Status, Streaming};
-
-use crate::SECOND;
 
 const BUDGET: usize = 16 * MIB;
 

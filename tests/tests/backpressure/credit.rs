@@ -7,10 +7,8 @@ use gorums_runtime::{NodeId, Server};
 use tests::courier::{Courier, Host, MIB, parcel};
 use tests::generated::courier::Task;
 use tests::generated::courier::courier_gorums::CourierNode;
-use tests::soon;
+use tests::{SECOND, soon};
 use tokio::time::{sleep, timeout};
-
-use crate::SECOND;
 
 /// Returns a router whose backlog holds 4 MiB, far less than the window.
 fn small_backlog(courier: &Courier) -> gorums_runtime::server::Router {

@@ -8,14 +8,11 @@ mod windows;
 
 use std::future::ready;
 use std::io;
-use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use tests::courier::Host;
 use tonic::transport::{Channel, Endpoint};
 use tower::service_fn;
-
-const SECOND: Duration = Duration::from_secs(1);
 
 /// Connects a client that is not gorums-rs, with the options that `configure` sets.
 async fn tonic_channel(host: &Host, configure: fn(Endpoint) -> Endpoint) -> Channel {

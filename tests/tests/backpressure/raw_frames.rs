@@ -8,14 +8,12 @@ use prost::Message;
 use tests::courier::{Courier, Host, MIB, parcel};
 use tests::generated::courier::courier_gorums::{CourierReplica, CourierReplicaServer};
 use tests::generated::courier::{Parcel, Task};
-use tests::soon;
 use tests::waiting::Events;
+use tests::{SECOND, soon};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::{Instant, sleep};
 use tonic::{Status, Streaming};
-
-use crate::SECOND;
 
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;

@@ -12,13 +12,13 @@ use tests::courier::{Host, MIB, parcel};
 use tests::generated::courier::courier_client::CourierClient;
 use tests::generated::courier::courier_gorums::{CourierReplica, CourierReplicaServer};
 use tests::generated::courier::{Parcel, Task};
-use tests::soon;
+use tests::{SECOND, soon};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tonic::{Status, Streaming};
 
-use crate::{SECOND, tonic_channel};
+use crate::tonic_channel;
 
 const PARCEL_BYTES: usize = MIB / 16;
 

@@ -13,10 +13,10 @@ use tests::generated::courier::courier_gorums::CourierNode;
 use tests::generated::courier::{Parcel, Task};
 use tests::streaming::transfer_client::TransferClient;
 use tests::streaming::transfer_gorums::TransferReplicaServer;
-use tests::{on_both, transfer};
+use tests::{SECOND, on_both, transfer};
 use tokio::time::{Instant, sleep};
 
-use crate::{SECOND, tonic_channel};
+use crate::tonic_channel;
 
 /// Returns a link of 620 kB/s, with a buffer that takes all that a window allows.
 fn slow_link() -> Link {

@@ -9,10 +9,11 @@ use gorums_runtime::{AggregateCall, CallOptions, NodeId, Thrifty, Transport};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::generated::disk::disk_gorums::methods::Read;
+use tests::{MS, SECOND};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT};
 use crate::healthy::client;
 use crate::load::{
     CAPACITY, JOB, PEAKS, assert_peak_goodput, concurrent, offer, ordered, results, single_node,

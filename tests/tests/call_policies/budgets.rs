@@ -5,11 +5,11 @@ use std::time::Duration;
 use futures::future::join_all;
 use gorums_runtime::quorum::{Quorums, Share};
 use gorums_runtime::{Backoff, Retry, Thrifty};
-use tests::on_both;
+use tests::{MS, on_both};
 use tokio::time::sleep;
 use tonic::Code;
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, TIMEOUT, ids};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT, ids};
 
 #[tokio::test(start_paused = true)]
 async fn budget_bounds_hedges_of_calls_with_timeouts() {

@@ -1,26 +1,22 @@
 //! Replicas with one disk each, behind links with a delay.
 
 use std::array::from_fn;
-use std::future::{pending, ready};
-use std::io;
+use std::future::ready;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use futures::channel::mpsc;
 use futures::future::Either;
-use gorums_runtime::server::{Router, Semaphore};
-use gorums_runtime::testing::Link;
-use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, NodeId, Server, Transport};
+use gorums_runtime::server::Semaphore;
+use gorums_runtime::testing::{Link, Servers};
+use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, NodeId, Transport};
+use tests::MS;
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::{DiskConfiguration, DiskReplica, DiskReplicaServer};
-use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 use tonic::{Code, Status};
 
-pub(crate) const MS: Duration = Duration::from_millis(1);
-pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const TIMEOUT: Duration = Duration::from_millis(500);
 pub(crate) const FOREVER: Duration = Duration::from_secs(86_400);
 pub(crate) const EMPTY: Job = Job {
@@ -138,7 +134,7 @@ pub(crate) struct Cluster<const N: usize = 3> {
     replicas: [Replica; N],
     links: [Link; N],
     dials: Arc<[AtomicUsize; N]>,
-    servers: Vec<JoinHandle<()>>,
+    servers: Servers,
     builder: ManagerBuilder,
 }
 
@@ -156,31 +152,21 @@ impl<const N: usize> Cluster<N> {
         let replicas = from_fn(|_| Replica::default());
         let dials = Arc::new(from_fn(|_| AtomicUsize::new(0)));
         let links = round_trips_ms.map(|ms| Link::new().with_delay(ms * MS / 2));
-        let (mut listeners, mut servers) = (Vec::new(), Vec::new());
-        for replica in &replicas {
-            let (listener, incoming) = mpsc::unbounded();
+        let servers = Servers::start(replicas.iter().zip(&links).map(|(replica, link)| {
             let mut service = DiskReplicaServer::new(replica.clone());
             if let Some(timeout) = handler_timeout {
                 service = service.timeout(timeout);
             }
-            let router = Router::new().add_replica(service);
-            listeners.push(listener);
-            servers.push(tokio::spawn(async {
-                let served = Server::new(router).serve_connections(incoming, pending());
-                served.await.expect("a clean shutdown");
-            }));
-        }
-        let (paths, counters) = (links.clone(), Arc::clone(&dials));
+            (service, link.clone())
+        }));
+        let (hosts, paths, counters) = (servers.clone(), links.clone(), Arc::clone(&dials));
         let builder = Manager::builder()
             .nodes(ids::<N>().map(|id| (id, format!("127.0.0.1:{id}"))))
             .transport(transport)
             .connector(move |address: SocketAddr| {
                 let index = usize::from(address.port()) - 1;
                 counters[index].fetch_add(1, Ordering::Relaxed);
-                let (client, server) = paths[index].connect();
-                let accepted = listeners[index].unbounded_send(io::Result::Ok(server));
-                let refused = io::Error::from(io::ErrorKind::ConnectionRefused);
-                ready(accepted.map(|()| client).or(Err(refused)))
+                ready(hosts.connect(ids::<N>()[index], &paths[index]))
             });
         Self {
             replicas,
@@ -229,7 +215,7 @@ impl<const N: usize> Cluster<N> {
     }
 
     pub(crate) fn kill(&self, index: usize) {
-        self.servers[index].abort();
+        self.servers.kill(ids::<N>()[index]);
     }
 
     /// Drops all traffic to and from a replica, or stops doing so.

@@ -11,11 +11,11 @@ use gorums_runtime::metrics::Metrics;
 use gorums_runtime::{Each, Transport};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskHandle;
-use tests::on_both;
+use tests::{MS, SECOND, on_both};
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT};
 use crate::endings::senders;
 
 /// Makes two calls with a pause between them.

@@ -11,11 +11,11 @@ use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{NodeId, Replies, Thrifty, Transport};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
-use tests::on_both;
+use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT, ids};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT, ids};
 
 pub(crate) fn senders<T>(replies: &Replies<T>) -> Vec<u32> {
     replies.node_ids().map(NodeId::get).collect()

@@ -8,11 +8,11 @@ use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, Nod
 use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{CallOptions, Thrifty, Transport};
 use tests::generated::disk::Job;
-use tests::on_both;
+use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, ids};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, ids};
 use crate::hedging::{read, read_in_turn};
 
 #[tokio::test(start_paused = true)]

@@ -7,10 +7,11 @@ use futures::{StreamExt, stream};
 use gorums_runtime::{CallOptions, Transport};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
+use tests::{MS, SECOND};
 use tokio::time::sleep;
 use tonic::Code;
 
-use crate::cluster::{Cluster, EMPTY, IDS, MS, SECOND};
+use crate::cluster::{Cluster, EMPTY, IDS};
 use crate::load::{Call, concurrent, offer, ordered, results, single_node, spawn};
 
 fn protected(round_trips_ms: [u32; 3]) -> Cluster {

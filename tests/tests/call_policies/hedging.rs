@@ -7,11 +7,11 @@ use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{CallOptions, Retry, Thrifty, Transport};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
-use tests::on_both;
+use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, ids};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, ids};
 
 /// Starts a read every 10 ms, expects all to succeed, and returns their sorted latencies.
 pub(crate) async fn read(disk: &DiskConfiguration, thrifty: &Thrifty, calls: u32) -> Vec<Duration> {

@@ -1,13 +1,14 @@
 //! An open-loop load on the replicas' disks.
 
 use futures::future::{join_all, try_join_all};
+use tests::SECOND;
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 use tonic::{Code, Status};
 
-use crate::cluster::{Cluster, EMPTY, IDS, SECOND};
+use crate::cluster::{Cluster, EMPTY, IDS};
 
 pub(crate) const JOB: Job = Job {
     disk_ms: 5,

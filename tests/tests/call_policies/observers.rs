@@ -11,10 +11,10 @@ use gorums_runtime::metrics::{Metrics, Value};
 use gorums_runtime::{CallOptions, Transport};
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::{self, request};
-use tests::on_both;
+use tests::{MS, on_both};
 use tonic::{Code, Status};
 
-use crate::cluster::{Cluster, EMPTY, IDS, MS};
+use crate::cluster::{Cluster, EMPTY, IDS};
 
 /// An interceptor that reports the end of each call, and rejects the replies of node 3.
 #[derive(Clone)]

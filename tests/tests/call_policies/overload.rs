@@ -4,10 +4,11 @@ use futures::{FutureExt, StreamExt};
 use gorums_runtime::{CallOptions, Transport};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
+use tests::{MS, SECOND};
 use tokio::time::sleep;
 use tonic::{Code, Status};
 
-use crate::cluster::{Cluster, EMPTY, IDS, MS, SECOND, TIMEOUT};
+use crate::cluster::{Cluster, EMPTY, IDS, TIMEOUT};
 use crate::load::{
     CAPACITY, JOB, PEAKS, assert_peak_goodput, assert_survives_peak, concurrent, offer, ordered,
     results, single_node, spawn,

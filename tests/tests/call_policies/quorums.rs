@@ -5,11 +5,11 @@ use gorums_runtime::codegen::Caller;
 use gorums_runtime::quorum::{Quorums, Share};
 use gorums_runtime::{AggregateCall, Replies, Thrifty};
 use tests::generated::disk::disk_gorums::methods::Read;
-use tests::on_both;
+use tests::{MS, on_both};
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, MS, TIMEOUT, ids};
+use crate::cluster::{Cluster, EMPTY, FOREVER, TIMEOUT, ids};
 
 #[tokio::test(start_paused = true)]
 async fn dead_nodes_are_redialled_early_only_if_one_more_failure_loses_the_quorum() {

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use gorums_runtime::Transport;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
+use tests::{MS, SECOND};
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 
-use crate::cluster::{Cluster, EMPTY, MS, SECOND};
+use crate::cluster::{Cluster, EMPTY};
 use crate::healthy::{client, failures, pause, waiting};
 use crate::load::{Call, offer, results, spawn};
 

@@ -10,11 +10,11 @@ use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{Context, Retry, System, Thrifty, Transport, testing};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::{DiskConfiguration, DiskReplica, DiskReplicaServer};
-use tests::on_both;
+use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND, TIMEOUT};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT};
 
 #[tokio::test(start_paused = true)]
 async fn rest_yields_earlier_errors_then_late_replies_or_timeouts() {

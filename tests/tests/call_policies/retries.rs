@@ -7,11 +7,11 @@ use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::generated::disk::disk_gorums::methods::Read;
 use tests::network::Network;
-use tests::on_both;
+use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
-use crate::cluster::{Cluster, EMPTY, IDS, MS, SECOND, TIMEOUT};
+use crate::cluster::{Cluster, EMPTY, IDS, TIMEOUT};
 
 fn retry(attempts: u32) -> Retry {
     Retry::attempts(attempts).with_backoff(Backoff::new(40 * MS, SECOND))

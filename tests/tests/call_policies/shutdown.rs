@@ -7,12 +7,12 @@ use std::net::SocketAddr;
 use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{CallOptions, Manager, Retry, Thrifty, Transport};
 use tests::generated::disk::disk_gorums::DiskConfiguration;
-use tests::on_both;
+use tests::{MS, SECOND, on_both};
 use tokio::io::DuplexStream;
 use tokio::time::{sleep, timeout};
 use tonic::Code;
 
-use crate::cluster::{Cluster, EMPTY, FOREVER, IDS, MS, SECOND};
+use crate::cluster::{Cluster, EMPTY, FOREVER, IDS};
 use crate::hedging::read;
 
 #[tokio::test(start_paused = true)]

@@ -3,10 +3,11 @@
 use gorums_runtime::{CallOptions, Transport};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
+use tests::{MS, SECOND};
 use tokio::time::sleep;
 use tonic::Code;
 
-use crate::cluster::{Cluster, EMPTY, MS, SECOND};
+use crate::cluster::{Cluster, EMPTY};
 use crate::healthy::{client, closed_loop, failures, pause, waiting};
 use crate::load::{Call, concurrent, offer, ordered, results, spawn};
 

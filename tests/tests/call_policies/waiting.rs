@@ -7,11 +7,11 @@ use gorums_runtime::errors::QuorumCallErrorKind;
 use gorums_runtime::{CallOptions, Manager, Transport};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
-use tests::on_both;
+use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 
-use crate::cluster::{Cluster, EMPTY, IDS, MS, SECOND};
+use crate::cluster::{Cluster, EMPTY, IDS};
 use crate::healthy::{client, closed_loop, failures};
 use crate::load::{Call, ordered, results, single_node, spawn};
 

@@ -13,8 +13,6 @@ use tests::numbered_replica::Cluster;
 use tokio::time::sleep;
 use tonic::codegen::http;
 
-pub(crate) const SECOND: Duration = Duration::from_secs(1);
-
 /// The links of all connections to one host, in the order in which they were opened.
 #[derive(Clone, Default)]
 pub(crate) struct Host(Arc<Mutex<Vec<Link>>>);

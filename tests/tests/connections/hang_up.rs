@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use prost::bytes::Bytes;
+use tests::SECOND;
 use tests::numbered_replica::Cluster;
 use tokio::time::sleep;
 use tonic::codegen::http::HeaderMap;
 
-use crate::fixture::{Host, SECOND, connect, response};
+use crate::fixture::{Host, connect, response};
 
 /// Returns the number of streams that an idle client opens in 10 s, if the node sends `message` on each and ends it.
 /// With `goaway`, the node first retires the connection.

@@ -7,11 +7,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures::{StreamExt, stream};
 use gorums_runtime::testing::Link;
 use gorums_runtime::{CallOptions, Server};
+use tests::SECOND;
 use tests::numbered::Wish;
 use tests::numbered_replica::{Cluster, request, wish};
 use tokio::time::sleep;
 
-use crate::fixture::{Host, SECOND, connect, echo};
+use crate::fixture::{Host, connect, echo};
 
 #[tokio::test(start_paused = true)]
 async fn lane_falls_back_if_a_go_server_refuses_a_second_connection() {

@@ -10,6 +10,7 @@ use futures::stream;
 use gorums_runtime::server::Router;
 use gorums_runtime::testing::Link;
 use gorums_runtime::{CallOptions, Manager, ManagerBuilder};
+use tests::SECOND;
 use tests::golden::streaming::Chunk;
 use tests::golden::streaming::transfer_client::TransferClient;
 use tests::golden::streaming::transfer_gorums::{TransferNode, TransferReplicaServer};
@@ -19,7 +20,7 @@ use tests::numbered_replica::request;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
-use crate::fixture::{Host, SECOND, connect};
+use crate::fixture::{Host, connect};
 
 const DETECTION_TIME: Duration = Duration::from_millis(15_100);
 

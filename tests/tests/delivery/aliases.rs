@@ -19,7 +19,7 @@ use tonic::Code;
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Server, ServerTlsConfig};
 
-use crate::reported;
+use tests::reported;
 
 /// Sets up three nodes. The name of node 2 resolves to the replica in the returned cell, at first replica 1.
 fn with_stale_name(cluster: &Cluster) -> (ManagerBuilder, Arc<AtomicU8>) {

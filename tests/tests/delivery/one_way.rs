@@ -10,7 +10,7 @@ use tests::numbered_replica::{Cluster, Replica, began_at, request};
 use tests::{on_both, settle};
 use tonic::Code;
 
-use crate::reported;
+use tests::reported;
 
 #[tokio::test(start_paused = true)]
 async fn unanswered_grpc_calls_are_reported_at_their_deadline_and_on_removal() {

@@ -1,29 +1,25 @@
 //! No caller waits for a one-way handler, so it outlives its sender, and its calls outlive the message's deadline.
 
-use std::future::ready;
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::StreamExt;
 use gorums_runtime::server::Clients;
-use gorums_runtime::testing::Link;
-use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, ReplySink, Server, Transport};
+use gorums_runtime::testing::{Link, Servers};
+use gorums_runtime::{
+    CallOptions, Context, Manager, ManagerBuilder, NodeId, ReplySink, Server, Transport,
+};
 use tests::network::Network;
 use tests::numbered::numbered_gorums::{
     NumberedConfiguration, NumberedReplica, NumberedReplicaServer,
 };
 use tests::numbered::{Reply, Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
-use tests::{on_both, settle};
-use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
+use tests::{SECOND, on_both, settle};
 use tokio::time::{Instant, sleep};
-use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Code, Status};
 
-const SECOND: Duration = Duration::from_secs(1);
 const GRACE: Duration = Duration::from_secs(10);
 
 /// How long a handler works before its nested call.
@@ -155,44 +151,25 @@ fn stub(manager: &Manager) -> NumberedConfiguration {
 
 /// A server behind a link with a delay of 10 ms.
 struct Host {
-    clients: Box<dyn Fn() -> ManagerBuilder>,
+    servers: Servers,
     link: Link,
-    stop: tokio::sync::oneshot::Sender<()>,
-    server: JoinHandle<()>,
 }
 
 impl Host {
     fn start(server: Server) -> Self {
-        let (accept, accepted) = mpsc::unbounded_channel();
-        let (stop, stopped) = tokio::sync::oneshot::channel();
-        let incoming = UnboundedReceiverStream::new(accepted).map(Ok::<_, io::Error>);
-        let served = server.grace(GRACE).serve_connections(incoming, async {
-            let _ = stopped.await;
-        });
         let link = Link::new().with_delay(Duration::from_millis(10));
-        let path = link.clone();
-        let connect = move |_| {
-            let (near, far) = path.connect();
-            let accepted = accept.send(far).map(|()| near);
-            ready(accepted.map_err(|_| io::Error::from(io::ErrorKind::ConnectionRefused)))
-        };
-        let client = move || Manager::builder().connector(connect.clone());
-        Self {
-            clients: Box::new(move || client().node(Network::id(1), Network::address(1))),
-            link,
-            stop,
-            server: tokio::spawn(async { served.await.expect("it serves") }),
-        }
+        let servers = Servers::start([(server.grace(GRACE), link.clone())]);
+        Self { servers, link }
     }
 
     async fn connect(&self, options: impl FnOnce(ManagerBuilder) -> ManagerBuilder) -> Manager {
-        let manager = options((self.clients)()).connect().await;
+        let manager = options(self.servers.client()).connect().await;
         manager.expect("it is up")
     }
 
     async fn shutdown(self) {
-        drop(self.stop);
-        self.server.await.expect("no panic");
+        let ended = self.servers.shutdown(NodeId::new(1)).await;
+        ended.expect("a clean shutdown");
     }
 }
 

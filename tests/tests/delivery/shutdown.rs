@@ -9,7 +9,7 @@ use tests::numbered_replica::{Cluster, request, wish};
 use tests::{on_both, settle};
 use tokio::time::Instant;
 
-use crate::reported;
+use tests::reported;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const FAR: NodeId = NodeId::new(3);

@@ -13,12 +13,10 @@ use tests::network::Network;
 use tests::register::ReadRequest;
 use tests::register::register_gorums::{RegisterConfiguration, RegisterNode};
 use tests::replica::{Behaviour, Cluster};
-use tests::{on_both, settle};
+use tests::{SECOND, on_both, settle};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 use tonic::Code;
-
-const SECOND: Duration = Duration::from_secs(1);
 
 /// Returns a stub for the first node.
 async fn node(builder: ManagerBuilder) -> RegisterNode {

@@ -1,7 +1,5 @@
 //! Connectivity tracking and `keep_connected`.
 
-use std::time::Duration;
-
 use futures::StreamExt;
 use gorums_runtime::{Backoff, ConnectivityEvent, ConnectivityEvents, Manager, NodeId};
 use tests::network::Network;
@@ -9,10 +7,8 @@ use tests::register::ReadRequest;
 use tests::register::register_gorums::RegisterConfiguration;
 use tests::replica::{Behaviour, Cluster};
 use tests::spec::Count;
-use tests::{on_both, settle, soon};
+use tests::{SECOND, on_both, settle, soon};
 use tokio::time::Instant;
-
-const SECOND: Duration = Duration::from_secs(1);
 
 /// A manager of the first `replicas` replicas that keeps them connected.
 async fn connected(network: &Network, replicas: u8) -> Manager {

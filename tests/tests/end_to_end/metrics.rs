@@ -1,7 +1,5 @@
 //! Client and server metrics.
 
-use std::time::Duration;
-
 use gorums_runtime::metrics::{Description, Kind, Metrics, Value};
 use gorums_runtime::server::{Clients, StreamLimits};
 use gorums_runtime::{Backoff, CallOptions, ManagerBuilder, Transport};
@@ -10,10 +8,8 @@ use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::{Cluster, Event, connect, request, wish};
 use tests::spec::Count;
-use tests::{on_both, settle, soon};
+use tests::{SECOND, on_both, settle, soon};
 use tokio::time::Instant;
-
-const SECOND: Duration = Duration::from_secs(1);
 
 /// Sums a metric over all samples that have these labels. A histogram contributes its count.
 fn total(metrics: &Metrics, name: &str, labels: &[(&str, &str)]) -> u64 {

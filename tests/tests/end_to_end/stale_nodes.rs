@@ -1,7 +1,5 @@
 //! Nodes that are removed, restarted or replaced while the client still has messages or connections for them.
 
-use std::time::Duration;
-
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::calls::MulticastCall;
 use gorums_runtime::codegen::Caller;
@@ -13,11 +11,9 @@ use tests::register::register_gorums::RegisterNode;
 use tests::register::register_gorums::methods::Write;
 use tests::replica::Cluster;
 use tests::spec::state;
-use tests::{on_both, settle};
+use tests::{SECOND, on_both, settle};
 use tokio::time::sleep;
 use tonic::metadata::MetadataMap;
-
-const SECOND: Duration = Duration::from_secs(1);
 
 fn multicast(manager: &Manager) -> Multicast {
     let caller = Caller::new(manager.configuration(), ());

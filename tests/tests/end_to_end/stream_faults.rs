@@ -15,16 +15,14 @@ use tests::network::Network;
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedNode};
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, Event, began_at, connect, request, wish};
-use tests::settle;
 use tests::spec::Count;
+use tests::{SECOND, settle};
 use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::codegen::{Service, http};
 use tonic::metadata::MetadataMap;
 use tonic::server::NamedService;
 use tonic::{Code, Status};
-
-const SECOND: Duration = Duration::from_secs(1);
 
 fn node(numbered: &NumberedConfiguration<Count>, number: u32) -> NumberedNode {
     numbered.node(NodeId::new(number)).expect("a node")

@@ -14,11 +14,9 @@ use tests::register::ReadRequest;
 use tests::register::register_gorums::methods::{Read, Write};
 use tests::replica::{Behaviour, Cluster, Gate, arrived};
 use tests::spec::{Count, state};
-use tests::{on_both, settle};
+use tests::{MS, on_both, settle};
 use tokio::time::Instant;
 use tonic::{Code, Status};
-
-const MS: Duration = Duration::from_millis(1);
 
 /// A cluster with a stub and its majority quorum system.
 struct Setup {

@@ -5,7 +5,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use futures::channel::mpsc;
 use futures::future::join_all;
@@ -22,11 +21,10 @@ use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::{
     DiskConfiguration, DiskHandle, DiskNode, DiskReplica, DiskReplicaServer,
 };
-use tests::on_both;
+use tests::{SECOND, on_both};
 use tokio::time::sleep;
 use tonic::{Code, Status};
 
-const SECOND: Duration = Duration::from_secs(1);
 const JOB: Job = Job {
     disk_ms: 0,
     wait_ms: 0,

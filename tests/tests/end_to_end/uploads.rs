@@ -10,14 +10,12 @@ use tests::golden::streaming::transfer_gorums::TransferReplicaServer;
 use tests::network::Network;
 use tests::transfer::{Fixture, Replica, chunk};
 use tests::waiting::Events;
-use tests::{on_both, soon};
+use tests::{SECOND, on_both, soon};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::codegen::http::Version;
 use tonic::{Code, Request, Status};
-
-const SECOND: Duration = Duration::from_secs(1);
 
 /// The methods with a stream of requests.
 #[derive(Clone, Copy, Debug)]

@@ -13,6 +13,7 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryFutureExt, stream};
 use gorums_runtime::testing::Link;
 use gorums_runtime::{Backoff, CallOptions, Manager, ManagerBuilder, Server};
+use tests::SECOND;
 use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::{Cluster, request, wish};
@@ -25,7 +26,7 @@ use tonic::codegen::{Service, http};
 use tonic::service::Routes;
 use tonic::{Code, Status};
 
-use crate::fixture::{DELAY, SECOND, bulk, connect, link};
+use crate::fixture::{DELAY, bulk, connect, link};
 
 const CONNECTION_AGE: Duration = Duration::from_secs(100);
 

@@ -1,22 +1,17 @@
 //! Servers behind simulated links, and a replica whose methods have lanes.
 
-use std::future::{pending, ready};
-use std::io;
-use std::net::SocketAddr;
+use std::future::ready;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use gorums_runtime::testing::Link;
-use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, ReplySink, Server};
+use gorums_runtime::testing::{Link, Servers};
+use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, NodeId, ReplySink, Server};
 use tests::golden::lanes::Blob;
 use tests::golden::lanes::blobs_gorums::{BlobsReplica, BlobsReplicaServer};
 use tests::numbered::numbered_gorums::NumberedNode;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Status, Streaming};
 
 pub(crate) const DELAY: Duration = Duration::from_millis(5);
-pub(crate) const SECOND: Duration = Duration::from_secs(1);
 
 pub(crate) fn link(megabits: u64) -> Link {
     Link::new()
@@ -24,26 +19,9 @@ pub(crate) fn link(megabits: u64) -> Link {
         .with_rate(megabits * 1_000_000)
 }
 
-/// Starts `servers` as nodes 1 and up. `link` picks the link of each connection by server index.
-pub(crate) fn serve(
-    servers: impl IntoIterator<Item = Server>,
-    link: impl Fn(usize) -> Link + Send + Sync + 'static,
-) -> ManagerBuilder {
-    let (mut builder, mut listeners) = (Manager::builder(), Vec::new());
-    for (id, server) in (1_u32..).zip(servers) {
-        let (listener, incoming) = mpsc::unbounded_channel();
-        tokio::spawn(server.serve_connections(UnboundedReceiverStream::new(incoming), pending()));
-        listeners.push(listener);
-        builder = builder.node(id.into(), format!("127.0.0.1:{id}"));
-    }
-    builder.connector(move |address: SocketAddr| {
-        let index = usize::from(address.port()) - 1;
-        let (client, server) = link(index).connect();
-        listeners[index]
-            .send(io::Result::Ok(server))
-            .expect("the server runs");
-        ready(Ok(client))
-    })
+/// Starts `servers` as nodes 1 and up, each behind a link of 100 Mbit/s.
+pub(crate) fn serve(servers: impl IntoIterator<Item = Server>) -> ManagerBuilder {
+    Servers::start(servers.into_iter().map(|server| (server, link(100)))).client()
 }
 
 /// The links of a client's connections, one for each, in the order they were opened.
@@ -51,13 +29,15 @@ pub(crate) fn serve(
 pub(crate) struct Connections(Arc<Mutex<Vec<Link>>>);
 
 impl Connections {
+    /// Starts `server`, and returns a builder that reaches it at any address.
     pub(crate) fn to(server: Server) -> (Self, ManagerBuilder) {
         let connections = Self::default();
         let links = Arc::clone(&connections.0);
-        let builder = serve([server], move |_| {
+        let servers = Servers::start([(server, Link::new())]);
+        let builder = servers.client().connector(move |_| {
             let link = link(100);
             links.lock().expect("no panic").push(link.clone());
-            link
+            ready(servers.connect(NodeId::new(1), &link))
         });
         (connections, builder)
     }

@@ -11,11 +11,11 @@ use tests::golden::lanes::blobs_gorums::{BlobsNode, BlobsReplicaServer};
 use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedNode};
 use tests::numbered_replica::{Cluster, request, wish};
-use tests::on_both;
+use tests::{SECOND, on_both};
 use tokio::time::sleep;
 use tonic::Code;
 
-use crate::fixture::{Blobs, Connections, SECOND, blob, connect, link, serve};
+use crate::fixture::{Blobs, Connections, blob, connect};
 
 #[tokio::test(start_paused = true)]
 async fn lanes_of_a_member_coexist_and_end_with_its_membership() {
@@ -74,7 +74,7 @@ async fn serving_client_is_one_node_on_all_lanes() {
 async fn one_server_counts_once_in_a_lane() {
     on_both(async |transport| {
         let cluster = Cluster::start(0);
-        let builder = serve([Server::new(cluster.router(1))], |_| link(100));
+        let (_, builder) = Connections::to(Server::new(cluster.router(1)));
         let builder = builder.node(NodeId::new(2), "127.0.0.2:1");
         let (manager, _) = connect(builder.transport(transport)).await;
         let all = NumberedConfiguration::new(manager.configuration());

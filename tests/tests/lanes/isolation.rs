@@ -6,11 +6,11 @@ use tests::golden::lanes::blobs_gorums::{BlobsConfiguration, BlobsNode};
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
-use tests::on_both;
 use tests::spec::Count;
+use tests::{SECOND, on_both};
 use tokio::time::{Instant, sleep};
 
-use crate::fixture::{Blobs, Connections, DELAY, SECOND, blob, bulk, connect, link, serve};
+use crate::fixture::{Blobs, Connections, DELAY, blob, bulk, connect, serve};
 
 #[tokio::test(start_paused = true)]
 async fn every_kind_of_call_works_while_other_lanes_are_stalled() {
@@ -62,8 +62,7 @@ async fn uploads_use_their_lane() {
 #[tokio::test(start_paused = true)]
 async fn method_option_keeps_small_calls_fast_beside_large_ones() {
     on_both(async |transport| {
-        let link = link(100);
-        let builder = serve([Blobs::server()], move |_| link.clone());
+        let builder = serve([Blobs::server()]);
         let (manager, _) = connect(builder.transport(transport)).await;
         let all = BlobsConfiguration::new(manager.configuration());
         let node = all.nodes().next().expect("a node");
@@ -122,14 +121,13 @@ async fn shutdown_reports_unfinished_requests_of_lanes() {
 async fn lanes_follow_a_moved_node_and_close_with_it() {
     on_both(async |transport| {
         let mut cluster = Cluster::start(0);
-        let builder = serve([1, 2].map(|it| Server::new(cluster.router(it))), |_| {
-            link(100)
-        });
+        let builder = serve([1, 2].map(|it| Server::new(cluster.router(it))));
         let (manager, node) = connect(builder.transport(transport)).await;
+        let second = manager.nodes().last().expect("two nodes");
         let node = node.with_options(bulk());
         node.call(request(1)).await.expect("a reply");
         manager
-            .set_nodes([(node.id(), "127.0.0.1:2")])
+            .set_nodes([(node.id(), second.address().to_string())])
             .expect("valid");
         sleep(DELAY).await;
         node.call(request(2)).await.expect("a reply");

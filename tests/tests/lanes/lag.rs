@@ -5,25 +5,24 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::future::join_all;
 use gorums_runtime::metrics::{Metrics, Value};
+use gorums_runtime::testing::Servers;
 use gorums_runtime::{NodeId, Server};
 use tests::golden::lanes::blobs_gorums::BlobsConfiguration;
 use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::{Cluster, wish};
-use tests::on_both;
+use tests::{SECOND, on_both};
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 
-use crate::fixture::{Blobs, SECOND, blob, connect, link, serve};
+use crate::fixture::{Blobs, blob, connect, link, serve};
 
 #[tokio::test(start_paused = true)]
 async fn slow_replica_is_usable_soon_after_a_fast_one_fails() {
     on_both(async |transport| {
         let links = [100, 100, 10].map(link);
         let first = links[0].clone();
-        let builder = serve([(); 3].map(|()| Blobs::server()), move |it| {
-            links[it].clone()
-        });
+        let builder = Servers::start(links.map(|link| (Blobs::server(), link))).client();
         let (manager, _) = connect(builder.transport(transport).max_lag(SECOND / 2)).await;
         let all = BlobsConfiguration::new(manager.configuration());
         let put = async || all.put(blob(64 << 10)).majority().await.expect("a quorum");
@@ -52,9 +51,7 @@ async fn lag_counts_from_the_decision_and_is_reported() {
     on_both(async |transport| {
         for (timeout, is_lag) in [(Duration::MAX, true), (7 * SECOND, false)] {
             let (replicas, metrics) = ([(); 2].map(|()| Cluster::start(0)), Metrics::new());
-            let builder = serve(replicas.iter().map(|it| Server::new(it.router(1))), |_| {
-                link(100)
-            });
+            let builder = serve(replicas.iter().map(|it| Server::new(it.router(1))));
             let builder = builder.transport(transport).metrics(&metrics);
             let (manager, _) = connect(builder.max_lag(3 * SECOND)).await;
             let mut errors = manager.node_errors();

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor};
 use gorums_runtime::{CallOptions, Manager};
+use tests::SECOND;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::{Cluster, request};
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-use crate::fixture::{SECOND, connect};
+use crate::fixture::connect;
 
 /// A call's timeout and its number of metadata entries.
 type Seen = (Option<Duration>, usize);

@@ -1,14 +1,15 @@
 //! Streams whose server connection reaches its maximum age.
 
 use gorums_runtime::{Manager, Server};
+use tests::SECOND;
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedNode};
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
+use crate::connect;
 use crate::mock::{Proxy, client, link, serve};
-use crate::{SECOND, connect};
 
 /// Returns a server whose connections get a GOAWAY after 10 s, and whose grace period ends after 15 s.
 fn ageing(cluster: &Cluster) -> Server {

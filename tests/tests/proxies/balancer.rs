@@ -5,12 +5,12 @@ use gorums_runtime::errors::NodeErrors;
 use gorums_runtime::{Server, Transport};
 use tests::numbered::Wish;
 use tests::numbered_replica::{Cluster, request, wish};
-use tests::on_both;
+use tests::{SECOND, on_both};
 use tokio::time::sleep;
 use tonic::Code;
 
+use crate::connect;
 use crate::mock::Proxy;
-use crate::{SECOND, connect};
 
 fn servers(cluster: &Cluster, count: u8) -> impl Iterator<Item = Server> {
     (1..=count).map(|number| Server::new(cluster.router(number)))

@@ -7,12 +7,12 @@ use prost::bytes::Bytes;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
-use tests::on_both;
+use tests::{SECOND, on_both};
 use tokio::time::sleep;
 use tonic::codegen::http::Response;
 
+use crate::connect;
 use crate::mock::{Proxy, client, link};
-use crate::{SECOND, connect};
 
 /// Accepts a node stream and sends GOAWAY. Discards the requests, and ends the response without a status.
 async fn stop_softly(socket: Socket) {

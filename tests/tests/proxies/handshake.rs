@@ -8,12 +8,12 @@ use gorums_runtime::Server;
 use gorums_runtime::testing::Socket;
 use tests::numbered::Request;
 use tests::numbered_replica::{Cluster, request};
-use tests::on_both;
+use tests::{SECOND, on_both};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, copy_bidirectional, split};
 use tokio::sync::mpsc;
 
+use crate::connect;
 use crate::mock::{client, link, serve};
-use crate::{SECOND, connect};
 
 #[tokio::test(start_paused = true)]
 async fn client_sends_its_settings_before_it_has_heard_from_the_server() {

@@ -13,13 +13,13 @@ use tests::golden::streaming::Chunk;
 use tests::golden::streaming::transfer_gorums::{TransferNode, TransferReplicaServer};
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, Event, request, wish};
-use tests::{on_both, soon, transfer};
+use tests::{SECOND, on_both, soon, transfer};
 use tokio::net::TcpStream;
 use tonic::codegen::http;
 
 use self::process::{Kind, Running};
 use crate::ageing::watch;
-use crate::{SECOND, connect};
+use crate::connect;
 
 #[tokio::test]
 async fn bursts_and_large_replies_pass() {

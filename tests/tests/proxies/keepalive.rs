@@ -2,12 +2,13 @@
 
 use futures::future::join_all;
 use gorums_runtime::Server;
+use tests::SECOND;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::connect;
 use crate::mock::{Proxy, link};
-use crate::{SECOND, connect};
 
 /// Returns the seconds from a client's disappearance to the cancellation of its handler, if they are less than a minute.
 async fn detection_time(configure: impl FnOnce(Server) -> Server) -> Option<u64> {

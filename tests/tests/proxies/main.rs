@@ -10,12 +10,8 @@ mod keepalive;
 mod mock;
 mod stream_limit;
 
-use std::time::Duration;
-
 use gorums_runtime::{Manager, ManagerBuilder};
 use tests::numbered::numbered_gorums::NumberedNode;
-
-const SECOND: Duration = Duration::from_secs(1);
 
 /// Returns the manager and a stub for its only node.
 async fn connect(builder: ManagerBuilder) -> (Manager, NumberedNode) {

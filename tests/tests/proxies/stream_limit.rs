@@ -9,14 +9,15 @@ use gorums_runtime::server::recommended_server;
 use gorums_runtime::{Server, Transport};
 use h2::Reason;
 use prost::bytes::Bytes;
+use tests::SECOND;
 use tests::numbered::Wish;
 use tests::numbered_replica::{Cluster, request, wish};
 use tokio::io::{copy_bidirectional, duplex};
 use tokio::time::sleep;
 use tonic::codegen::http::Request;
 
+use crate::connect;
 use crate::mock::{client, link, serve};
-use crate::{SECOND, connect};
 
 fn limited(cluster: &Cluster, limit: u32) -> Server {
     Server::new(cluster.router(1)).configure(|it| it.max_concurrent_streams(limit))

@@ -18,8 +18,7 @@ use self::connection::{Connection, Path, Shared};
 /// congestion control and the TCP handshake are not modelled. On a current-thread runtime with a paused clock, a link is
 /// deterministic.
 ///
-/// Return one socket of a connection from a [connector](crate::ManagerBuilder::connector), and pass the other to
-/// [`Server::serve_connections`](crate::Server::serve_connections).
+/// [`Servers`](super::Servers) puts servers behind links. A link also works without it:
 ///
 /// ```
 /// use std::time::Duration;

@@ -1,17 +1,13 @@
 //! Local calls, which a member makes to itself.
 
-use std::time::Duration;
-
 use futures::FutureExt;
 use gorums_runtime::{NodeId, testing};
 use tests::member::{members, register};
-use tests::on_both;
 use tests::register::ReadRequest;
 use tests::replica::{Behaviour, Cluster, Gate};
 use tests::spec::state;
+use tests::{SECOND, on_both};
 use tonic::Code;
-
-const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
 async fn a_handler_does_not_run_while_its_caller_is_polled() {

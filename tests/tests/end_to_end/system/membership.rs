@@ -1,7 +1,5 @@
 //! Calls between members during crashes, partitions and membership changes.
 
-use std::time::Duration;
-
 use futures::StreamExt;
 use gorums_runtime::errors::{QuorumCallErrorKind, SystemError};
 use gorums_runtime::{Context, NodeId, System, testing};
@@ -12,10 +10,8 @@ use tests::golden::no_package::{Ping, Pong};
 use tests::member::{Member, members, register};
 use tests::register::ReadRequest;
 use tests::spec::state;
-use tests::{on_both, soon};
+use tests::{SECOND, on_both, soon};
 use tonic::{Code, Status};
-
-const SECOND: Duration = Duration::from_secs(1);
 
 fn ids<const N: usize>(ids: [u32; N]) -> [NodeId; N] {
     ids.map(NodeId::new)

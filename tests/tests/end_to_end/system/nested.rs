@@ -26,12 +26,10 @@ use tests::register::{ReadRequest, State, WriteResponse};
 use tests::replica::{Behaviour, Cluster, Gate, arrived, cancelled};
 use tests::spec::{Count, state};
 use tests::waiting::Events;
-use tests::{on_both, soon};
+use tests::{SECOND, on_both, soon};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tonic::{Code, Status};
-
-const SECOND: Duration = Duration::from_secs(1);
 
 /// The result of a nested call.
 type Ended = Result<State, QuorumCallError>;

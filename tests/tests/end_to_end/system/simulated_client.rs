@@ -1,15 +1,13 @@
 //! Clients on the simulated network of in-memory systems.
 
-use std::time::Duration;
-
 use gorums_runtime::errors::QuorumCallErrorKind;
 use gorums_runtime::{NodeId, testing};
+use tests::SECOND;
 use tests::member::Member;
 use tests::register::ReadRequest;
 use tests::register::register_gorums::RegisterConfiguration;
 use tests::spec::{Count, state};
 
-const SECOND: Duration = Duration::from_secs(1);
 const CLIENT: NodeId = NodeId::new(101);
 
 #[tokio::test(start_paused = true)]

@@ -1,19 +1,15 @@
 //! Stopping a system.
 
-use std::time::Duration;
-
 use gorums_runtime::{NodeId, testing};
 use std::sync::Arc;
 use tests::member::{Member, members, register};
-use tests::on_both;
 use tests::register::ReadRequest;
 use tests::register::register_gorums::{RegisterReplica, RegisterReplicaServer};
 use tests::register::{State, WriteResponse};
 use tests::spec::state;
+use tests::{SECOND, on_both};
 use tokio::sync::Notify;
 use tonic::{Code, Status};
-
-const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
 async fn calls_and_waits_of_a_system_that_has_stopped_fail() {
