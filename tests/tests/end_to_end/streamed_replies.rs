@@ -12,9 +12,8 @@ use tests::golden::streaming::transfer_gorums::{TransferReplica, TransferReplica
 use tests::golden::streaming::{Chunk, Receipt};
 use tests::network::Network;
 use tests::waiting::Events;
-use tests::{on_both, settle};
+use tests::{on_both, settle, soon};
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::time::Instant;
 use tonic::{Code, Status, Streaming};
 
 /// Streams `chunks` chunks of `bytes` bytes, then waits for cancellation.
@@ -195,27 +194,21 @@ async fn a_deadline_holds_while_a_node_streams_without_end() {
         network.serve(1, Streamer::of(usize::MAX, 40_000));
         let manager = network.manager(1).connect().await.expect("up");
         let timeout = Duration::from_millis(300);
-        // Generous enough for a loaded machine. A call that ignored its deadline would never end.
-        let late = timeout + Duration::from_secs(2);
 
-        let start = Instant::now();
         let call = download(&manager).timeout(timeout).quorum(|replies| {
             replies.take_all();
             None::<()>
         });
-        let error = call.await.expect_err("never");
+        let error = soon("the deadline", call.into_future())
+            .await
+            .expect_err("never");
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
-        assert!(start.elapsed() < late, "{:?}", start.elapsed());
 
-        let start = Instant::now();
-        let mut responses = download(&manager).timeout(timeout).responses();
-        let mut last = None;
-        while let Some((_, outcome)) = responses.next().await {
-            last = Some(outcome);
-        }
+        let responses = download(&manager).timeout(timeout).responses();
+        let last = responses.fold(None, async |_, (_, outcome)| Some(outcome));
+        let last = soon("the deadline", last).await;
         let error = last.expect("an outcome").expect_err("late");
         assert_eq!(error.code(), Code::DeadlineExceeded);
-        assert!(start.elapsed() < late, "{:?}", start.elapsed());
     })
     .await;
 }

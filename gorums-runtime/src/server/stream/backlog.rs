@@ -225,7 +225,6 @@ impl Backlog {
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
-    use std::time::{Duration, Instant};
 
     use super::*;
     use crate::util::ByteBudget;
@@ -319,12 +318,12 @@ mod tests {
     #[test]
     fn unknown_cancellations_do_not_scan_the_backlog() {
         let mut backlog = backlog(0..16_000);
-        let begin = Instant::now();
-        for number in 0..300_000 {
+        let mut scans = 0;
+        for number in 0..48_000 {
             backlog.cancel(1 << 32 | number);
+            scans += usize::from(backlog.cancelled.is_empty());
         }
-        // Searching the backlog for each would take far longer.
-        assert!(begin.elapsed() < Duration::from_secs(15));
+        assert_eq!(scans, 2);
         assert_eq!(numbers(&mut backlog).len(), 16_000);
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gorums_runtime::{Manager, NodeId, RunningSystem, System, SystemBuilder};
+use gorums_runtime::{Manager, NodeId, RunningSystem, System, SystemBuilder, testing};
 use tests::member::{Member, register};
 use tests::register::ReadRequest;
 use tests::{on_both, soon};
@@ -174,13 +174,16 @@ async fn newer_process_supersedes_the_older_with_the_same_id() {
 }
 
 /// Go members send no client id and immediately reopen a stream on the same connection.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn superseded_anonymous_process_is_rejected_with_a_delay() {
     const TWO: [(&str, &str); 1] = [("gorums-node-id", "2")];
-    let (system, _running) = serve(System::builder(1, [(1, NOWHERE), (2, "127.0.0.1:2")])).await;
+    let systems = testing::systems(2, Member::server)
+        .await
+        .expect("they start");
+    systems.kill(NodeId::new(2));
     let process = async || {
-        let manager = Manager::connect([address(&system)]).await;
-        manager.expect("it listens")
+        let manager = systems.client(NodeId::new(100)).connect_lazy().await;
+        manager.expect("valid options")
     };
     let managers = [process().await, process().await];
     let [older, newer] = managers.each_ref().map(|manager| {
