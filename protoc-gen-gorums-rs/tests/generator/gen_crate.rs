@@ -75,7 +75,7 @@ fn template_adds_dependencies() {
     let template = fs::read_to_string(protos().join("Template.toml")).expect("a template");
     let template = [
         ("RUNTIME", "gorums-runtime"),
-        ("SHARED_MESSAGES", "tests/shared-messages"),
+        ("SHARED_MESSAGES", "tests/codegen/shared-messages"),
     ]
     .into_iter()
     .fold(template, |template, (name, path)| {

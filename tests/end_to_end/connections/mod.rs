@@ -1,0 +1,15 @@
+//! Connections and node streams: their options, failures and recovery.
+
+mod backoff;
+mod burst;
+mod extreme_options;
+mod fixture;
+mod goaway;
+mod hang_up;
+mod one_connection;
+mod options;
+mod preface;
+mod silence;
+mod stream_faults;
+mod transport_errors;
+mod wide_area;

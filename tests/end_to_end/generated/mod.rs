@@ -1,0 +1,19 @@
+//! Generated code, most of it from `golden/`, compiled and run.
+
+mod calls;
+mod compiler_messages;
+mod deprecated;
+mod editions;
+mod first_quorum_function;
+mod keywords;
+mod messages;
+mod mock;
+mod names;
+mod packages;
+mod register_2017;
+mod rolling_upgrade;
+mod shared_messages;
+mod storage;
+mod streaming;
+mod two_services;
+mod wrappers;

@@ -1,0 +1,22 @@
+//! The runtime and generated code as their users see them. All are modules of one binary, which is linked once.
+//!
+//! `tests/README.md` says where a new test belongs.
+
+mod backpressure;
+mod calls;
+mod connections;
+mod generated;
+mod interceptors;
+mod lanes;
+mod nodes;
+mod observe;
+mod one_way;
+#[path = "../manual/operations.rs"]
+mod operations;
+mod policies;
+mod proxies;
+mod server;
+mod shutdown;
+mod system;
+mod tls;
+mod wire;

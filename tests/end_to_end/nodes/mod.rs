@@ -1,0 +1,10 @@
+//! Managers, their nodes and configurations.
+
+mod addresses;
+mod configuration;
+mod connectivity;
+mod manager;
+mod node_errors;
+mod pool;
+mod stale_nodes;
+mod watch;

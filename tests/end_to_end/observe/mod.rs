@@ -1,0 +1,3 @@
+//! Metrics. Spans need a global subscriber, so their tests are in `process/`.
+
+mod metrics;

@@ -1,0 +1,8 @@
+//! Unicasts and multicasts.
+
+mod calls;
+mod generated;
+mod handlers;
+mod lost_messages;
+mod many_messages;
+mod multicast_stream;

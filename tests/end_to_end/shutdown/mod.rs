@@ -1,0 +1,5 @@
+//! The end of a server, a manager or a runtime.
+
+mod draining;
+mod runtime_end;
+mod stragglers;

@@ -1,0 +1,76 @@
+//! Turns each Rust example in the guide into a test, named after its chapter and line.
+//!
+//! Doctests would need hidden lines, which Markdown viewers display. Instead, every example gets the same imports and
+//! in-memory cluster. HTML comments above an example add any further code:
+//!
+//! * `<!-- before: CODE -->` and `<!-- after: CODE -->` run before and after it.
+//! * `<!-- omitted: CODE -->` replaces its `// ...` line.
+//!
+//! As in rustdoc, an example may define `main`, `rust,no_run` is only compiled, and `rust,ignore` is skipped.
+
+use std::error::Error;
+use std::path::Path;
+use std::{env, fs};
+
+const GUIDE: &str = "../../../gorums-runtime/guide";
+
+const STORAGE_SETUP: &str = "let (replicas, storage) = cluster().await?;
+let manager = replicas.manager();";
+
+fn main() -> Result<(), Box<dyn Error>> {
+    println!("cargo::rerun-if-changed={GUIDE}");
+    let mut tests = String::new();
+    for entry in fs::read_dir(GUIDE)? {
+        let entry = entry?;
+        if let Some(chapter) = entry.file_name().to_string_lossy().strip_suffix(".md") {
+            tests += &chapter_tests(chapter, &fs::read_to_string(entry.path())?);
+        }
+    }
+    assert!(!tests.is_empty(), "{GUIDE} has no examples");
+    fs::write(Path::new(&env::var("OUT_DIR")?).join("examples.rs"), tests)?;
+    Ok(())
+}
+
+/// Returns a module for each example in a chapter.
+fn chapter_tests(chapter: &str, markdown: &str) -> String {
+    let (service, setup) = match chapter {
+        "peers" => ("log", ""),
+        _ => ("storage", STORAGE_SETUP),
+    };
+    let parts: Vec<&str> = markdown.split("```").collect();
+    let mut tests = String::new();
+    for index in (1..parts.len()).step_by(2) {
+        let (language, code) = parts[index].split_once('\n').expect("a code block");
+        let attribute = match language.trim() {
+            "rust" => "#[test]",
+            "rust,no_run" => "",
+            _ => continue,
+        };
+        let [before, omitted, after] =
+            ["before", "omitted", "after"].map(|kind| hidden_code(parts[index - 1], kind));
+        let mut code = format!("{before}\n{}{after}", code.replace("// ...", &omitted));
+        if !code.contains("fn main(") {
+            code = format!(
+                "#[tokio::main]\nasync fn main() -> crate::Result {{\n{setup}\n{code}\nOk(())\n}}"
+            );
+        }
+        let line = parts[..index].concat().lines().count() + 1;
+        tests += &format!(
+            "mod {chapter}_line_{line} {{
+use gorums_runtime::guide::example::{service}::*;
+{code}
+{attribute} fn example() -> crate::Result {{ main() }}
+}}\n"
+        );
+    }
+    tests
+}
+
+/// Returns the code in the `<!-- KIND: CODE -->` comments of `prose`.
+fn hidden_code(prose: &str, kind: &str) -> String {
+    let prefix = format!("<!-- {kind}:");
+    prose
+        .lines()
+        .filter_map(|line| line.strip_prefix(&prefix)?.strip_suffix("-->"))
+        .collect()
+}

@@ -1,0 +1,77 @@
+//! The guide's first service is this crate, and it runs. The README shows parts of it.
+
+use std::process::Command;
+
+const README: &str = include_str!("../../../../README.md");
+const CHAPTER: &str = include_str!("../../../../gorums-runtime/guide/services.md");
+const REPLICAS: &str = include_str!("../../../../gorums-runtime/guide/replicas.md");
+
+/// The blocks of code in this language.
+fn blocks(page: &'static str, language: &str) -> Vec<&'static str> {
+    let start = format!("```{language}\n");
+    let blocks = page.split(&start).skip(1);
+    blocks.map(|block| block.split_once("```").expect("a block ends").0).collect()
+}
+
+/// The dependencies in a manifest, of each kind.
+fn dependencies(manifest: &str) -> Vec<&str> {
+    let section = manifest.find("[dependencies]").expect("there are dependencies");
+    let lines = manifest[section..].lines().filter(|line| !line.is_empty());
+    lines.map(|line| line.split([' ', '.']).next().unwrap_or_default()).collect()
+}
+
+#[test]
+fn the_files_of_the_first_service_are_those_of_this_crate() {
+    assert_eq!(blocks(CHAPTER, "proto"), [include_str!("../proto/register.proto")]);
+    let code = [include_str!("../build.rs"), include_str!("../src/main.rs")];
+    assert_eq!(blocks(CHAPTER, "rust,ignore"), code);
+    assert_eq!(blocks(REPLICAS, "rust,ignore"), [include_str!("../src/bin/replica.rs")]);
+}
+
+#[test]
+fn the_readme_shows_parts_of_them() {
+    let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let files = [include_str!("../proto/register.proto"), include_str!("../src/main.rs")];
+    let shown = [blocks(README, "proto"), blocks(README, "rust,ignore")];
+    for (file, blocks) in files.iter().zip(&shown) {
+        assert!(!blocks.is_empty());
+        for part in blocks.iter().flat_map(|block| block.split("\n\n")) {
+            assert!(words(file).contains(&words(part)), "{part}");
+        }
+    }
+}
+
+#[test]
+fn it_depends_on_the_runtime_and_tokio_alone() {
+    let manifest = blocks(CHAPTER, "toml")[0];
+    let expected =
+        ["[dependencies]", "gorums-runtime", "tokio", "[build-dependencies]", "gorums-build"];
+    assert_eq!(dependencies(manifest), expected);
+    assert_eq!(dependencies(include_str!("../Cargo.toml")), expected);
+}
+
+#[test]
+fn it_prints_what_it_wrote() {
+    let output = Command::new(env!("CARGO_BIN_EXE_tour")).output();
+    let output = output.expect("it runs");
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "hello\n");
+}
+
+#[test]
+#[cfg(unix)]
+fn the_replica_serves_until_it_is_terminated() {
+    use std::io::{BufRead, BufReader};
+    use std::process::Stdio;
+
+    let mut replica = Command::new(env!("CARGO_BIN_EXE_replica"));
+    let replica = replica.args(["127.0.0.1:0", env!("CARGO_TARGET_TMPDIR")]);
+    let mut replica = replica.stdout(Stdio::piped()).spawn().expect("it starts");
+    let output = replica.stdout.take().expect("it is piped");
+    let mut line = String::new();
+    BufReader::new(output).read_line(&mut line).expect("it prints");
+    assert!(line.starts_with("serving on 127.0.0.1:"), "{line}");
+    let killed = Command::new("kill").arg(replica.id().to_string()).status();
+    assert!(killed.expect("there is kill").success());
+    assert!(replica.wait().expect("it ends").success());
+}
