@@ -142,8 +142,8 @@ pub(crate) struct ExpectedPeer {
 impl ExpectedPeer {
     /// Fails if the response `headers` name another node or cluster. A response without identity headers passes.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), Status> {
-        if let Some(introduction) = &self.local_identity {
-            introduction.check_cluster(headers)?;
+        if let Some(local_identity) = &self.local_identity {
+            local_identity.check_cluster(headers)?;
         }
         match self.node_id {
             Some(expected) => check_node_id(expected, headers),

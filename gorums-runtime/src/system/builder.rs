@@ -187,8 +187,8 @@ impl SystemBuilder {
         if !self.members.iter().any(|(id, _)| *id == self.id) {
             return Err(self.not_a_member());
         }
-        let introduction = match LocalIdentity::new(self.id, self.cluster.as_deref()) {
-            Some(introduction) => introduction,
+        let local_identity = match LocalIdentity::new(self.id, self.cluster.as_deref()) {
+            Some(local_identity) => local_identity,
             None => {
                 return Err(SystemError::InvalidCluster {
                     name: self.cluster.unwrap_or_default(),
@@ -213,7 +213,7 @@ impl SystemBuilder {
             .members
             .into_iter()
             .fold(options, |manager, (id, address)| manager.node(id, address))
-            .member(introduction.clone(), loopback)
+            .member(local_identity.clone(), loopback)
             .reverse_service(reverse.clone())
             .connect_lazy()
             .await?;
@@ -222,7 +222,7 @@ impl SystemBuilder {
             tls.check(&tls.credentials.current(), &manager, self.id)?;
         }
         let members = Members::of_system(
-            introduction,
+            local_identity,
             manager.membership(),
             #[cfg(feature = "_tls-any")]
             tls.as_ref().map(|tls| tls.proof.clone()),

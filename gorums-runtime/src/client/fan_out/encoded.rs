@@ -24,7 +24,7 @@ impl Encoded {
         request: &impl Message,
         envelope: &Envelope,
     ) -> Self {
-        let options = node.message_options();
+        let options = node.manager_options();
         match node.transport() {
             Transport::NodeStream => {
                 let header = MessageHeader::for_request(id, envelope);

@@ -36,7 +36,7 @@ impl Target {
 pub(crate) fn reply_limit(nodes: &[Node]) -> Capacity {
     let node = nodes.first();
     node.map_or(DEFAULT_REPLY_LIMIT, |node| {
-        node.message_options().reply_limit
+        node.manager_options().reply_limit
     })
 }
 

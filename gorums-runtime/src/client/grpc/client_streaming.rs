@@ -14,7 +14,7 @@ use tonic::client::GrpcService;
 use super::headers::RequestHead;
 use super::response::{replies, reply};
 use crate::client::node_state::NodeInfo;
-use crate::client::options::MessageOptions;
+use crate::client::options::ManagerOptions;
 use crate::net::channel::Channels;
 use crate::rpc::status::normalise;
 use crate::rpc::{AnyMessage, Deadline, Envelope, SendNotifier};
@@ -228,7 +228,7 @@ pub(crate) async fn upload(
     channel: impl GrpcService<Body, Error = Status, ResponseBody = Body>,
     requests: BoxStream<'static, AnyMessage>,
     envelope: &Envelope,
-    options: &Arc<MessageOptions>,
+    options: &Arc<ManagerOptions>,
 ) -> Result<Bytes, Status> {
     let head = RequestHead::new(envelope, Arc::clone(options));
     let (mut client, request, path) = head.open(channel, requests).await?;

@@ -9,7 +9,7 @@ use prost::Message;
 use tonic::Status;
 use tonic::codec::CompressionEncoding;
 
-use crate::client::options::MessageOptions;
+use crate::client::options::ManagerOptions;
 use crate::rpc::MethodDescriptor;
 use crate::wire::{Algorithm, PREFIX_BYTES, encode_prefix};
 
@@ -17,7 +17,7 @@ use crate::wire::{Algorithm, PREFIX_BYTES, encode_prefix};
 pub(super) fn frame(
     method: &MethodDescriptor,
     message: &impl Message,
-    options: &MessageOptions,
+    options: &ManagerOptions,
 ) -> Result<Bytes, Status> {
     let len = message.encoded_len();
     let limit = options.max_message_size.for_requests(method);

@@ -11,7 +11,7 @@ use tonic::client::{Grpc, GrpcService};
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Status};
 
-use crate::client::options::{GROUP, MessageOptions};
+use crate::client::options::{GROUP, ManagerOptions};
 use crate::net::channel::{Channels, send};
 use crate::rpc::status::{check_headers, unavailable};
 use crate::rpc::{AnyCodec, Deadline, Envelope, MessageSize, MethodDescriptor, ServerId};
@@ -34,11 +34,11 @@ pub(crate) struct RequestHead {
     path: PathAndQuery,
     headers: HeaderMap,
     deadline: Deadline,
-    options: Arc<MessageOptions>,
+    options: Arc<ManagerOptions>,
 }
 
 impl RequestHead {
-    pub(super) fn new(envelope: &Envelope, options: Arc<MessageOptions>) -> Self {
+    pub(super) fn new(envelope: &Envelope, options: Arc<ManagerOptions>) -> Self {
         let mut headers = options.metadata.clone();
         if let Some(metadata) = envelope.metadata() {
             headers.extend(metadata.clone().into_headers());

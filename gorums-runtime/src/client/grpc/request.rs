@@ -16,7 +16,7 @@ use super::client_streaming::MessageStreams;
 use super::encode::frame;
 use super::headers::RequestHead;
 use super::response;
-use crate::client::options::MessageOptions;
+use crate::client::options::ManagerOptions;
 use crate::net::channel::Channels;
 use crate::rpc::status::normalise;
 use crate::rpc::{Envelope, SendNotifier, ServerId, decode};
@@ -65,7 +65,7 @@ impl EncodedRequest {
     pub(crate) fn new(
         envelope: &Envelope,
         message: &impl Message,
-        options: &Arc<MessageOptions>,
+        options: &Arc<ManagerOptions>,
     ) -> Self {
         let mut head = RequestHead::new(envelope, Arc::clone(options));
         if envelope.method.streams_requests() {

@@ -191,7 +191,7 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::client::options::MessageOptions;
+    use crate::client::options::ManagerOptions;
     use crate::rpc::{Deadline, Envelope, Method, Side};
 
     /// Returns the message in `frames`, of at most four bytes.
@@ -238,7 +238,7 @@ mod tests {
 
     #[tokio::test]
     async fn endless_empty_frames_do_not_starve_other_tasks() {
-        let options = Arc::new(MessageOptions::new(1024));
+        let options = Arc::new(ManagerOptions::new(1024));
         let envelope = Envelope::new::<Call>(None, Deadline::none(), Instant::now());
         let head = RequestHead::new(&envelope, options);
         for encoding in [None, Some("identity")] {

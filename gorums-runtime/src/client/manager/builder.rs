@@ -16,7 +16,7 @@ use super::pool::{Destination, Dialer, check_distinct};
 use crate::client::admission::Admission;
 use crate::client::node::{Aliases, Limits, Shared};
 use crate::client::node_state::{Connections, Reports};
-use crate::client::options::{ClientInterceptor, MessageOptions, StragglerPolicy};
+use crate::client::options::{ClientInterceptor, ManagerOptions, StragglerPolicy};
 use crate::client::stream::{CallIds, ReverseService};
 use crate::net::dial::{Backoff, ConnectionOptions, Connector, EndpointHook, Resolver};
 use crate::net::io::{Connection, KeepAlive, Window};
@@ -47,7 +47,7 @@ use crate::wire::Capacity;
 pub struct ManagerBuilder {
     nodes: Vec<(Option<NodeId>, String)>,
     pub(super) connection: ConnectionOptions,
-    pub(super) messages: MessageOptions,
+    pub(super) messages: ManagerOptions,
     limits: Limits,
     keep_connected: bool,
     allow_shared_servers: bool,
@@ -74,7 +74,7 @@ impl ManagerBuilder {
         Self {
             nodes: Vec::new(),
             connection: ConnectionOptions::new(Self::DEFAULT_CONNECT_TIMEOUT),
-            messages: MessageOptions::new(Self::DEFAULT_MAX_MESSAGE_SIZE),
+            messages: ManagerOptions::new(Self::DEFAULT_MAX_MESSAGE_SIZE),
             limits: Limits {
                 stragglers: StragglerPolicy::new(Self::DEFAULT_STRAGGLER_LIMIT),
                 one_way: Self::DEFAULT_ONE_WAY_LIMIT,
@@ -225,9 +225,9 @@ impl ManagerBuilder {
 
     /// Configures the manager of a system member. It sends its identity, checks node ids, keeps all
     /// nodes connected, and reaches itself through `connector`.
-    pub(crate) fn member(mut self, introduction: LocalIdentity, connector: Connector) -> Self {
-        self.itself = Some((introduction.id(), connector));
-        self.connection.local_identity = Some(introduction);
+    pub(crate) fn member(mut self, local_identity: LocalIdentity, connector: Connector) -> Self {
+        self.itself = Some((local_identity.id(), connector));
+        self.connection.local_identity = Some(local_identity);
         self.keep_connected().check_node_ids()
     }
 
@@ -331,7 +331,7 @@ impl ManagerBuilder {
     pub(crate) fn shared(&self) -> Shared {
         let mut messages = self.messages.clone();
         match &self.connection.local_identity {
-            Some(introduction) => introduction.add_to(&mut messages.metadata),
+            Some(local_identity) => local_identity.add_to(&mut messages.metadata),
             None if self.reverse.is_some() => accept_calls(&mut messages.metadata),
             None => {}
         }
@@ -483,7 +483,7 @@ impl ManagerBuilder {
     }
 
     /// The default of [`stream_keep_alive`](Self::stream_keep_alive): 5 seconds.
-    pub const DEFAULT_STREAM_KEEP_ALIVE: Duration = MessageOptions::STREAM_KEEP_ALIVE;
+    pub const DEFAULT_STREAM_KEEP_ALIVE: Duration = ManagerOptions::STREAM_KEEP_ALIVE;
 
     /// Asks each node for a keepalive message on its stream every `interval`, clamped to between
     /// one second and one hour. The default is

@@ -26,7 +26,7 @@ use tonic::{Code, Status};
 
 use self::connectivity::ConnectionRow;
 use self::drain::Drain;
-use crate::client::options::MessageOptions;
+use crate::client::options::ManagerOptions;
 use crate::observe::telemetry;
 use crate::rpc::status::bounded;
 use crate::rpc::{NodeAddress, NodeId, Transport};
@@ -39,7 +39,7 @@ pub(crate) struct NodeInfo {
     address: RwLock<Arc<NodeAddress>>,
     pub(crate) transport: Transport,
     /// The manager's message options.
-    pub(crate) messages: Arc<MessageOptions>,
+    pub(crate) messages: Arc<ManagerOptions>,
     pub(crate) reports: Reports,
     pub(crate) health: Health,
     /// The node's row in the manager's connectivity table.
@@ -57,7 +57,7 @@ impl NodeInfo {
     pub(crate) fn new(
         address: NodeAddress,
         transport: Transport,
-        messages: Arc<MessageOptions>,
+        messages: Arc<ManagerOptions>,
         reports: Reports,
         connection: ConnectionRow,
         tasks: Tasks,

@@ -3,7 +3,7 @@
 mod call;
 mod extras;
 mod interceptor;
-mod message;
+mod manager;
 mod retry;
 mod setters;
 mod stragglers;
@@ -13,7 +13,7 @@ pub(crate) use call::GROUP;
 pub use extras::Verify;
 pub(crate) use extras::{GraceLength, Verifier};
 pub use interceptor::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
-pub(crate) use message::{BufferedReplies, DEFAULT_REPLY_LIMIT, MessageOptions};
+pub(crate) use manager::{BufferedReplies, DEFAULT_REPLY_LIMIT, ManagerOptions};
 pub use retry::Retry;
 pub(crate) use retry::RetryCodes;
 pub(crate) use setters::option_methods;

@@ -1,17 +1,17 @@
 //! The client's end of a node stream.
 
+mod barrier;
 mod call_ids;
 mod call_map;
 mod draining;
 mod driver;
-mod fallback;
+mod failures;
 mod final_status;
-mod flush;
 mod head_of_line;
 mod keepalive;
+mod lane_fallback;
 mod open;
 mod reader;
-mod reconnect;
 mod reply_channel;
 mod reverse;
 mod shared_state;

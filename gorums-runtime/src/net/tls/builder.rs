@@ -11,10 +11,10 @@ use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
-use super::certificate::PeerCertificate;
 use super::credentials::{Client, Credentials, CredentialsParts};
 use super::credentials_error::{BoxError, CredentialsError};
 use super::keys::{KeyVerifier, NodeKeys};
+use super::peer_certificate::PeerCertificate;
 use super::pem::{self, certificates};
 use super::verify::ChainVerifier;
 use crate::rpc::NodeId;

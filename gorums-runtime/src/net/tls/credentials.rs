@@ -7,9 +7,9 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ServerConfig};
 
 use super::builder::CredentialsBuilder;
-use super::certificate::PeerCertificate;
 use super::credentials_error::CredentialsError;
 use super::keys::NodeKeys;
+use super::peer_certificate::PeerCertificate;
 use super::revocation::{KeyedConnection, KeyedConnections};
 use crate::util::RwLock;
 

@@ -11,7 +11,7 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::sign::public_key_to_spki;
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
-use super::certificate::PeerCertificate;
+use super::peer_certificate::PeerCertificate;
 use crate::rpc::NodeId;
 
 const ED25519_KEY_BYTES: usize = 32;

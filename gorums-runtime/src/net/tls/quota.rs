@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 
 use tokio::sync::Semaphore;
 
-use super::certificate::PeerCertificate;
+use super::peer_certificate::PeerCertificate;
 use crate::rpc::NodeId;
 use crate::util::Mutex;
 

@@ -4,8 +4,8 @@ use std::io;
 use std::sync::{Arc, Weak};
 use std::task::Context;
 
-use super::certificate::PeerCertificate;
 use super::keys::NodeKeys;
+use super::peer_certificate::PeerCertificate;
 use crate::util::Flag;
 
 /// The open connections whose peers were identified by a listed key.

@@ -10,8 +10,8 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
-use super::certificate::PeerCertificate;
 use super::keys::verify_signatures;
+use super::peer_certificate::PeerCertificate;
 use crate::rpc::NodeId;
 use crate::util::{catch_panic, truncate};
 

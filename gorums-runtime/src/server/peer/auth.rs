@@ -26,7 +26,7 @@ pub(crate) struct Members(Option<Arc<SystemMembers>>);
 
 #[derive(Debug)]
 struct SystemMembers {
-    introduction: LocalIdentity,
+    local_identity: LocalIdentity,
     /// The members as nodes, this process included.
     membership: Membership,
     registry: IdRegistry,
@@ -55,12 +55,12 @@ pub(crate) enum Identity {
 impl Members {
     /// Creates the members of a system that includes this server.
     pub(crate) fn of_system(
-        introduction: LocalIdentity,
+        local_identity: LocalIdentity,
         membership: Membership,
         #[cfg(feature = "_tls-any")] proof: Option<IdentityRule>,
     ) -> Self {
         Self(Some(Arc::new(SystemMembers {
-            introduction,
+            local_identity,
             membership,
             registry: IdRegistry::default(),
             #[cfg(feature = "_tls-any")]
@@ -90,7 +90,7 @@ impl Members {
         let Some(system) = &self.0 else {
             return Ok(Identity::Client);
         };
-        system.introduction.check_cluster(headers)?;
+        system.local_identity.check_cluster(headers)?;
         extensions.insert(system.membership.clone());
         let claimed = match claimed_id(headers)? {
             None | Some(0) => return Ok(Identity::Client),
@@ -152,7 +152,7 @@ impl Members {
     /// Adds the server's id and cluster name to response headers.
     pub(crate) fn add_identity(&self, headers: &mut HeaderMap) {
         if let Some(system) = &self.0 {
-            system.introduction.add_to(headers);
+            system.local_identity.add_to(headers);
         }
     }
 }
@@ -181,7 +181,7 @@ impl SystemMembers {
             return Ok(());
         };
         let (id, host) = (member.id, member.host());
-        if extensions.get::<InProcess>().is_some() && id == self.introduction.id() {
+        if extensions.get::<InProcess>().is_some() && id == self.local_identity.id() {
             return Ok(());
         }
         let presented: Option<&PeerCertificates> = extensions.get();

@@ -14,8 +14,8 @@ use tokio::time::timeout;
 use tonic::{Code, Status};
 
 use super::driver::{ASSUME_ACCEPTED_AFTER, Driver, Fallback};
+use super::failures::{BackoffAction, StreamEnd};
 use super::open::{LaneSupport, OpenedStream};
-use super::reconnect::{BackoffAction, StreamEnd};
 use super::shared_state::SharedState;
 use crate::rpc::status::could_not_connect;
 use crate::util::Mutex;

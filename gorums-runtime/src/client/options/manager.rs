@@ -1,4 +1,4 @@
-//! Options and limits for sending and receiving messages.
+//! The options and limits that apply to all calls of a manager.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::wire::{Capacity, Support};
 
 /// The message options shared by all nodes of a manager.
 #[derive(Clone)]
-pub(crate) struct MessageOptions {
+pub(crate) struct ManagerOptions {
     /// The metadata of every call.
     pub(crate) metadata: HeaderMap,
     pub(crate) default_timeout: Option<Duration>,
@@ -41,7 +41,7 @@ pub(crate) struct MessageOptions {
     pub(crate) spare_timers: Arc<SpareTimers>,
 }
 
-impl MessageOptions {
+impl ManagerOptions {
     /// The default limit of most gRPC servers, including this crate's.
     pub(crate) const MAX_HEADER_SIZE: usize = 16 * 1024;
     pub(crate) const STREAM_KEEP_ALIVE: Duration = Duration::from_secs(5);
@@ -68,7 +68,7 @@ impl MessageOptions {
     }
 }
 
-debug_fields!(MessageOptions, |it| {
+debug_fields!(ManagerOptions, |it| {
     metadata_keys: metadata_keys(&it.metadata),
     default_timeout: it.default_timeout,
     max_header_size: it.max_header_size,

@@ -53,8 +53,8 @@ impl Service<http::Request<Body>> for NodeChannel {
 
     fn call(&mut self, mut request: http::Request<Body>) -> Self::Future {
         let node = self.node.clone();
-        copy_identity(&node.message_options().metadata, request.headers_mut());
-        let max_bytes = node.message_options().max_header_size;
+        copy_identity(&node.manager_options().metadata, request.headers_mut());
+        let max_bytes = node.manager_options().max_header_size;
         if let Err(status) = check_headers(request.uri().path(), request.headers(), max_bytes) {
             return ready(Err(status)).boxed();
         }
