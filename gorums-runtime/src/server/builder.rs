@@ -148,7 +148,7 @@ impl Server {
     /// # use std::time::Duration;
     /// # fn example(router: gorums_runtime::server::Router) -> gorums_runtime::Server {
     /// gorums_runtime::Server::new(router)
-    ///     .configure(|server| server.max_connection_age(Duration::from_secs(3600)))
+    ///     .configure(|server| server.max_concurrent_streams(1024))
     ///     .keep_alive(Duration::from_secs(10), Duration::from_secs(5))
     /// # }
     /// ```
@@ -248,6 +248,13 @@ impl Server {
         self
     }
 
+    /// Makes clients replace each connection after `age`, so that names are resolved and certificates are verified again. Calls
+    /// on the old connection have the [`grace`](Self::grace) period to finish. By default, connections do not age.
+    pub fn max_connection_age(mut self, age: Duration) -> Self {
+        self.transport = self.transport.max_connection_age(age);
+        self
+    }
+
     /// Adds the gRPC health service, which reports `health`. Requires the `health` feature.
     #[cfg(feature = "health")]
     pub fn health(mut self, health: &Health) -> Self {
@@ -274,6 +281,12 @@ impl Server {
     /// default is 1 GiB.
     pub fn memory_budget(mut self, bytes: usize) -> Self {
         self.router = self.router.memory_budget(bytes);
+        self
+    }
+
+    /// Sets the resource limits for each client; see [`Router::stream_limits`].
+    pub fn stream_limits(mut self, limits: StreamLimits) -> Self {
+        self.router = self.router.stream_limits(limits);
         self
     }
 

@@ -43,6 +43,7 @@ impl BoundServer {
     }
 
     /// Returns the IP address and port that the server listens on, or `0.0.0.0:0` for a Unix socket.
+    /// [`listen_address`](Self::listen_address) works for both.
     pub fn address(&self) -> SocketAddr {
         let address = self.listener.socket_address();
         address.unwrap_or((Ipv4Addr::UNSPECIFIED, 0).into())
@@ -115,6 +116,7 @@ pub struct RunningServer {
 
 impl RunningServer {
     /// Returns the IP address and port that the server listens on, or `0.0.0.0:0` for a Unix socket.
+    /// [`listen_address`](Self::listen_address) works for both.
     pub fn address(&self) -> SocketAddr {
         self.address
     }

@@ -40,9 +40,7 @@ async fn only_client(clients: &Clients) -> NumberedNode {
 
 /// Makes `server` send a GOAWAY on each connection after a second.
 fn ageing(server: Server) -> Server {
-    server
-        .grace(SECOND)
-        .configure(|server| server.max_connection_age(SECOND))
+    server.grace(SECOND).max_connection_age(SECOND)
 }
 
 fn ended(replica: u8, number: u64) -> Event {
@@ -194,7 +192,7 @@ async fn cancellation_reaches_handlers_in_both_directions_after_goaway() {
 async fn a_backlog_outlasts_the_grace_period_after_goaway() {
     for limits in [StreamLimits::new(), StreamLimits::new().backlog(2, 1 << 20)] {
         let mut cluster = Cluster::start(0);
-        let server = Server::new(cluster.router(1).stream_limits(limits));
+        let server = Server::new(cluster.router(1)).stream_limits(limits);
         let (_server, builder) = start(ageing(server));
         let (_manager, node) = connect(builder).await;
         for number in 1..50 {

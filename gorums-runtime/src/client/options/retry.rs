@@ -24,7 +24,7 @@ use crate::net::dial::Backoff;
 /// use gorums_runtime::{CallOptions, Retry};
 ///
 /// let retry = Retry::attempts(3).on([Code::Unavailable, Code::Aborted]);
-/// let options = CallOptions::new().with_retry(retry);
+/// let options = CallOptions::inherit().with_retry(retry);
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use = "a policy has no effect until it is passed to `with_retry`"]

@@ -30,7 +30,7 @@ use crate::util::{RwLock, debug_fields};
 /// let running = system.serve(RegisterReplicaServer::groups(&shards))?;
 ///
 /// let register = RegisterConfiguration::new(system.membership());
-/// let second = register.with_options(CallOptions::new().group(2));
+/// let second = register.with_options(CallOptions::inherit().group(2));
 /// # Ok(())
 /// # }
 /// ```
