@@ -2,56 +2,32 @@
 //!
 //! A quorum protocol sends one request to n replicas and acts on a *quorum* of the replies. This crate makes that one
 //! typed call. A [`Manager`] holds the connections to the replicas, the [`Node`]s. A [`Configuration`] is a set of
-//! nodes. Generated code adds a service's methods to it. Such a call sends its request to all nodes, passes the
-//! [`Replies`] to your quorum function, and returns what that function decides.
+//! nodes. Generated code adds a service's methods to it.
+//!
+//! Mark a method with `option (gorums.quorumcall) = true`. Its calls go to all nodes, and you choose the [`Replies`] to wait
+//! for:
 //!
 //! ```no_run
-//! # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
-//! # use register::AgreedState;
-//! use std::time::Duration;
+//! # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
+//! # use std::time::Duration;
+//! # use gorums_runtime::Manager;
+//! # use register::{ReadRequest, register_gorums::RegisterConfiguration};
+//! # async fn example(addresses: Vec<String>) -> Result<(), Box<dyn std::error::Error>> {
+//! let manager = Manager::connect(addresses).await?;
+//! let register = RegisterConfiguration::new(manager.configuration());
 //!
-//! use gorums_runtime::quorum::Quorums;
-//! use gorums_runtime::{Manager, NodeId, Replies};
-//! use register::register_gorums::{RegisterConfiguration, RegisterQuorumSpec};
-//! use register::{ReadRequest, State, WriteResponse};
+//! let read = register.read(ReadRequest {}).with_timeout(Duration::from_secs(1));
+//! let newest = read.majority().await?.take_max_by_key(|state| state.timestamp);
 //!
-//! struct Majority {
-//!     quorums: Quorums<NodeId>,
-//! }
-//!
-//! impl RegisterQuorumSpec for Majority {
-//!     /// Runs after each reply to a read, until it decides.
-//!     fn read_qf(&self, replies: &mut Replies<State>) -> Option<State> {
-//!         if !replies.form(&self.quorums) {
-//!             return None;
-//!         }
-//!         replies.take_max_by_key(|state| state.timestamp)
-//!     }
-//!
-//!     /// Runs after each reply to a write; also sees the request (`qf_with_req`).
-//!     fn write_qf(&self, _: &State, replies: &mut Replies<WriteResponse>) -> Option<WriteResponse> {
-//!         replies.form(&self.quorums).then(|| replies.take_latest())?
-//!     }
-//!     # fn write_per_node_qf(&self, replies: &mut Replies<WriteResponse>) -> Option<WriteResponse> { None }
-//!     # fn read_agreed_qf(&self, replies: &mut Replies<State>) -> Option<AgreedState> { None }
-//!     # fn read_for_write_qf(&self, _: &ReadRequest, _: &mut Replies<State>) -> Option<AgreedState> { None }
-//! }
-//!
-//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! let manager = Manager::connect(["10.0.0.1:4000", "10.0.0.2:4000", "10.0.0.3:4000"]).await?;
-//! let majority = Majority { quorums: manager.configuration().majority() };
-//! let register = RegisterConfiguration::new(manager.configuration()).with_spec(majority);
-//!
-//! let state = register.read(ReadRequest {}).await?;
-//! let next = State { value: "new".to_string(), timestamp: state.timestamp + 1 };
-//! register.write(next).with_timeout(Duration::from_millis(50)).await?;
-//!
-//! for node in register.nodes() {
-//!     println!("{}: {:?}", node.id(), node.read_no_qc(ReadRequest {}).await);
-//! }
+//! // A quorum function: wait until a majority has sent the same value.
+//! let majority = manager.configuration().majority();
+//! let read = register.read(ReadRequest {}).with_timeout(Duration::from_secs(1));
+//! let agreed = read.quorum(move |replies| replies.agree(&majority, |state| state.value.clone()));
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! [Your first service](guide::services) has the complete program.
 //!
 //! # Clients and servers
 //!
@@ -78,6 +54,8 @@
 //! | [`calls`] | the types behind a call: futures, handles, aggregations |
 //! | [`errors`] | error types |
 //! | [`server`] | routers, limits, a semaphore for overload, bound and running servers |
+//! | [`interceptors`] | middleware for clients and servers |
+//! | `metrics` | counters, gauges and histograms, with the feature of that name |
 //! | [`telemetry`] | the spans and events of calls |
 //! | [`facts`] | statements about a replica's state, which the fault simulator checks |
 //! | [`testing`] | in-memory replicas, and results for mocks to return |

@@ -80,14 +80,14 @@ pub fn undecided_call<M: Method>(
 /// Creates a multicast error for method `M` from the number of target nodes and the errors of the nodes that failed.
 ///
 /// ```
-/// # mod one_way { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/one_way.rs")); }
+/// # mod storage { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/guide/example/generated/storage.rs")); }
 /// use gorums_runtime::tonic::Status;
 /// use gorums_runtime::{NodeId, testing};
-/// use one_way::one_way_gorums::methods::Append;
+/// use storage::storage_gorums::methods::Spread;
 ///
 /// let down = testing::node_error(NodeId::new(2), Status::unavailable("down"));
-/// let error = testing::multicast_error::<Append>(3, [down]);
-/// assert!(error.to_string().starts_with("one_way.OneWay/Append: not sent to 1 of 3 nodes"));
+/// let error = testing::multicast_error::<Spread>(3, [down]);
+/// assert!(error.to_string().starts_with("storage.Storage/Spread: not sent to 1 of 3 nodes"));
 /// ```
 pub fn multicast_error<M: Method>(
     nodes: usize,

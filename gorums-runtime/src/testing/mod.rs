@@ -2,25 +2,25 @@
 //! mocks.
 //!
 //! To test code without replicas, make it generic over the service's calls. With the option `calls_trait`, the
-//! generator emits a trait for them, such as `OneWayCalls` for the service `OneWay`. A mock implements the calls that
+//! generator emits a trait for them, such as `StorageCalls` for the service `Storage`. A mock implements the calls that
 //! the test needs; the others panic. This module creates the errors and correctables that a mock returns.
 //!
 //! ```
-//! # mod one_way { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/one_way.rs")); }
+//! # mod storage { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/guide/example/generated/storage.rs")); }
 //! use gorums_runtime::errors::MulticastError;
-//! use one_way::Entry;
-//! use one_way::one_way_gorums::OneWayCalls;
+//! use storage::Entry;
+//! use storage::storage_gorums::StorageCalls;
 //!
-//! /// The function under test; an application passes it a `OneWayConfiguration`.
-//! async fn greet(log: &impl OneWayCalls) -> Result<(), MulticastError> {
-//!     log.append(Entry { text: "hello".to_string() }).await
+//! /// The function under test; an application passes it a `StorageConfiguration`.
+//! async fn greet(store: &impl StorageCalls) -> Result<(), MulticastError> {
+//!     store.spread(Entry { value: "hello".to_string(), ..Entry::default() }).await
 //! }
 //!
 //! struct Mock;
 //!
-//! impl OneWayCalls for Mock {
-//!     async fn append(&self, entry: Entry) -> Result<(), MulticastError> {
-//!         assert_eq!(entry.text, "hello");
+//! impl StorageCalls for Mock {
+//!     async fn spread(&self, entry: Entry) -> Result<(), MulticastError> {
+//!         assert_eq!(entry.value, "hello");
 //!         Ok(())
 //!     }
 //! }
@@ -34,17 +34,17 @@
 //! getters such as [`timeout_if_set`](crate::CallOptions::timeout_if_set):
 //!
 //! ```
-//! # mod one_way { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/one_way.rs")); }
+//! # mod storage { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/guide/example/generated/storage.rs")); }
 //! # use gorums_runtime::errors::MulticastError;
-//! # use one_way::Entry;
-//! # use one_way::one_way_gorums::OneWayCalls;
+//! # use storage::Entry;
+//! # use storage::storage_gorums::StorageCalls;
 //! use std::time::Duration;
 //!
 //! use gorums_runtime::CallOptions;
 //!
-//! async fn greet_soon(log: &impl OneWayCalls) -> Result<(), MulticastError> {
-//!     let soon = log.with_options(CallOptions::inherit().with_timeout(Duration::from_millis(50)));
-//!     soon.append(Entry { text: "hello".to_string() }).await
+//! async fn greet_soon(store: &impl StorageCalls) -> Result<(), MulticastError> {
+//!     let soon = store.with_options(CallOptions::inherit().with_timeout(Duration::from_millis(50)));
+//!     soon.spread(Entry { value: "hello".to_string(), ..Entry::default() }).await
 //! }
 //!
 //! #[derive(Default)]
@@ -52,12 +52,12 @@
 //!     options: CallOptions,
 //! }
 //!
-//! impl OneWayCalls for Mock {
+//! impl StorageCalls for Mock {
 //!     fn with_options(&self, options: CallOptions) -> Self {
 //!         Self { options }
 //!     }
 //!
-//!     async fn append(&self, _: Entry) -> Result<(), MulticastError> {
+//!     async fn spread(&self, _: Entry) -> Result<(), MulticastError> {
 //!         assert_eq!(self.options.timeout_if_set(), Some(Duration::from_millis(50)));
 //!         Ok(())
 //!     }

@@ -57,13 +57,11 @@ fn packages_that_import_each_other() {
 #[test]
 fn services_of_doctests() {
     let folder = golden().join("../gorums-runtime/doctests");
-    for name in ["one_way", "register"] {
-        let proto = format!("{name}.proto");
-        let parameter = parameters(&golden().join(&proto));
-        let files = generate(&golden(), &[&proto], &parameter).expect("a good proto");
-        for (file, code) in files {
-            expect_file![folder.join(file)].assert_eq(&code);
-        }
+    let tour = golden().join("../tests/manual/tour/proto");
+    for (protos, file) in [(golden(), "register.rs"), (tour, "first_service.rs")] {
+        let parameter = parameters(&protos.join("register.proto"));
+        let files = generate(&protos, &["register.proto"], &parameter).expect("a good proto");
+        expect_file![folder.join(file)].assert_eq(&files["register.rs"]);
     }
 }
 

@@ -42,6 +42,16 @@ fn the_readme_shows_parts_of_them() {
 }
 
 #[test]
+fn the_front_page_of_the_runtime_shows_parts_of_them() {
+    let page = include_str!("../../../../gorums-runtime/src/lib.rs");
+    let example =
+        blocks(page, "no_run")[0].lines().map(|line| line.trim_start_matches("//!").trim());
+    for line in example.filter(|line| !line.starts_with('#')) {
+        assert!(include_str!("../src/main.rs").contains(line), "{line}");
+    }
+}
+
+#[test]
 fn it_depends_on_the_runtime_and_tokio_alone() {
     let manifest = blocks(CHAPTER, "toml")[0];
     let expected =
