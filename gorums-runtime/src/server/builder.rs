@@ -13,6 +13,7 @@ use tonic_reflection::server::{Builder, v1, v1alpha};
 
 use super::error::ServerError;
 use super::handler::ServerInterceptor;
+use super::limits::StreamLimits;
 use super::listener::Listener;
 use super::peer::Clients;
 use super::serve::BoundServer;
@@ -249,9 +250,9 @@ impl Server {
     }
 
     /// Makes clients replace each connection after `age`, so that names are resolved and certificates are verified again. Calls
-    /// on the old connection have the [`grace`](Self::grace) period to finish. By default, connections do not age.
+    /// on the old connection have the [`grace`](Self::grace) period to finish. By default, and with zero, connections do not age.
     pub fn max_connection_age(mut self, age: Duration) -> Self {
-        self.transport = self.transport.max_connection_age(age);
+        self.transport = self.transport.max_connection_age(timer_or(age, Duration::MAX));
         self
     }
 
