@@ -252,7 +252,9 @@ impl Server {
     /// Makes clients replace each connection after `age`, so that names are resolved and certificates are verified again. Calls
     /// on the old connection have the [`grace`](Self::grace) period to finish. By default, and with zero, connections do not age.
     pub fn max_connection_age(mut self, age: Duration) -> Self {
-        self.transport = self.transport.max_connection_age(timer_or(age, Duration::MAX));
+        self.transport = self
+            .transport
+            .max_connection_age(timer_or(age, Duration::MAX));
         self
     }
 

@@ -11,8 +11,8 @@ use tonic::metadata::MetadataMap;
 use tonic::transport::Endpoint;
 
 use super::Manager;
+use super::dialer::{Destination, Dialer, check_distinct};
 use super::error::ManagerError;
-use super::pool::{Destination, Dialer, check_distinct};
 use crate::client::admission::Admission;
 use crate::client::node::{Aliases, Limits, Shared};
 use crate::client::node_state::{Connections, Reports};

@@ -1,6 +1,7 @@
 //! The manager: a pool of nodes and their connections.
 
 mod builder;
+mod dialer;
 mod error;
 mod pool;
 mod shutdown;
@@ -12,7 +13,8 @@ pub use shutdown::ShutdownError;
 
 use std::collections::HashSet;
 
-use self::pool::{Dialer, NodeChanges, Pool, check_distinct, node_address};
+use self::dialer::{Dialer, check_distinct, node_address};
+use self::pool::{NodeChanges, Pool};
 use crate::client::configuration::{Configuration, ConfigurationError, Membership, UnknownNode};
 use crate::client::node::Node;
 use crate::client::node_state::{Connectivity, NodeErrors};

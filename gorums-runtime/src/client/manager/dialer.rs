@@ -1,0 +1,295 @@
+//! The creation of nodes from addresses.
+
+use std::collections::HashMap;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::error::ManagerError;
+use crate::client::configuration::Configuration;
+use crate::client::node::{Node, Shared};
+use crate::client::node_state::NodeError;
+use crate::net::channel::{Channels, Endpoint};
+use crate::net::dial::{ConnectionOptions, Connector};
+use crate::observe::telemetry;
+use crate::rpc::status::never_sent;
+use crate::rpc::{Address, NodeAddress, NodeId, NodeSpec};
+use crate::util::{RuntimeWatch, Tasks};
+
+/// Creates nodes with one manager's settings.
+#[derive(Clone, Debug)]
+pub(super) struct Dialer {
+    connection: ConnectionOptions,
+    /// This process's own node id, and its in-process connection options.
+    itself: Option<(NodeId, ConnectionOptions)>,
+    pub(super) shared: Shared,
+    /// The background work of all nodes.
+    pub(super) tasks: Tasks,
+    runtime_watch: RuntimeWatch,
+}
+
+/// A validated address and endpoint for a new or moving node.
+///
+/// Creating one runs the user's `endpoint` closure, so the pool must not be locked meanwhile.
+pub(super) struct Destination {
+    /// The node to move, or `None` for a new node.
+    node: Option<Node>,
+    pub(super) address: NodeAddress,
+    endpoint: Endpoint,
+    /// The node's background work.
+    tasks: Tasks,
+}
+
+impl Destination {
+    /// Returns `true` if the node was added or removed since this destination was created.
+    pub(super) fn is_stale(&self, nodes: &Configuration) -> bool {
+        match (&self.node, nodes.node(self.address.id).ok()) {
+            (Some(before), Some(now)) => !before.is(&now),
+            (before, now) => before.is_some() || now.is_some(),
+        }
+    }
+
+    /// Adds or moves the node as needed. Returns it, and whether anything changed.
+    pub(super) fn apply(mut self, dialer: &Dialer) -> (Node, bool) {
+        match self.node.take() {
+            Some(node) if node.is_at(&self.address) => (node, false),
+            Some(node) => {
+                self.move_node(&node);
+                (node, true)
+            }
+            None => {
+                let node = dialer.connect_lazy(self);
+                node.join();
+                (node, true)
+            }
+        }
+    }
+
+    /// Moves `node` to this destination, for all its handles.
+    pub(super) fn move_node(self, node: &Node) {
+        let channels = self.endpoint.connect_lazy();
+        node.move_to(self.address, &channels);
+    }
+}
+
+impl Dialer {
+    /// Returns the number of one-way messages that the nodes have lost, including removed nodes.
+    pub(super) fn lost_messages(&self) -> usize {
+        self.shared.reports.lost_messages.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn new(
+        connection: ConnectionOptions,
+        shared: Shared,
+        itself: Option<(NodeId, Connector)>,
+    ) -> Self {
+        let tasks = Tasks::new();
+        Self {
+            shared,
+            itself: itself.map(|(id, connector)| (id, connection.in_process(connector))),
+            connection,
+            runtime_watch: RuntimeWatch::new(&tasks),
+            tasks,
+        }
+    }
+
+    /// Parses the `address` of a new node.
+    pub(super) fn destination(
+        &self,
+        id: NodeId,
+        address: &str,
+    ) -> Result<Destination, ManagerError> {
+        self.new_destination(node_address(id, address)?)
+    }
+
+    pub(super) fn new_destination(
+        &self,
+        address: NodeAddress,
+    ) -> Result<Destination, ManagerError> {
+        let destination = self.destination_with(address, self.tasks.child())?;
+        if self.tasks.is_closed() {
+            Err(ManagerError::Closed {
+                node: destination.address.spec(),
+            })
+        } else {
+            Ok(destination)
+        }
+    }
+
+    /// Parses a new `address` for an existing `node`.
+    pub(super) fn destination_of(
+        &self,
+        node: &Node,
+        address: &str,
+    ) -> Result<Destination, ManagerError> {
+        self.moved_destination(node, node_address(node.id(), address)?)
+    }
+
+    pub(super) fn moved_destination(
+        &self,
+        node: &Node,
+        address: NodeAddress,
+    ) -> Result<Destination, ManagerError> {
+        Ok(Destination {
+            node: Some(node.clone()),
+            ..self.destination_with(address, node.tasks().clone())?
+        })
+    }
+
+    /// Returns the destination of a node that may already be among `nodes`. Fails if the manager is closed.
+    pub(super) fn destination_in(
+        &self,
+        nodes: &Configuration,
+        address: NodeAddress,
+    ) -> Result<Destination, ManagerError> {
+        match nodes.node(address.id) {
+            Ok(node) if !self.tasks.is_closed() => self.moved_destination(&node, address),
+            _ => self.new_destination(address),
+        }
+    }
+
+    fn destination_with(
+        &self,
+        address: NodeAddress,
+        tasks: Tasks,
+    ) -> Result<Destination, ManagerError> {
+        let options = match &self.itself {
+            Some((itself, options)) if *itself == address.id => options,
+            _ => &self.connection,
+        };
+        match Endpoint::new(&address, options, tasks.clone()) {
+            Ok(endpoint) => Ok(Destination {
+                node: None,
+                address,
+                endpoint,
+                tasks,
+            }),
+            Err(source) => Err(ManagerError::InvalidOptions {
+                node: address.spec(),
+                source,
+            }),
+        }
+    }
+
+    /// Derives a node id from the resolved IP address or the Unix socket path. If resolution fails
+    /// and the node `may_be_down`, the id is derived from the name instead.
+    pub(super) async fn id_of(
+        &self,
+        address: &str,
+        may_be_down: bool,
+    ) -> Result<NodeId, ManagerError> {
+        let address = Address::trim(address);
+        let parsed = parse(address)?;
+        #[cfg(unix)]
+        if let Address::Unix(_) = parsed {
+            return Ok(NodeId::from_text(address));
+        }
+        let source = match self.look_up(&parsed).await {
+            Ok(socket) => return Ok(NodeId::from_address(socket)),
+            Err(source) => source,
+        };
+        let why = format!(
+            "{source}; give the node an id, since the default id is derived from its IP address"
+        );
+        if may_be_down {
+            telemetry::unresolved(address, &why);
+            return Ok(NodeId::from_text(&address.to_ascii_lowercase()));
+        }
+        Err(ManagerError::InvalidAddress {
+            address: address.to_owned(),
+            source: io::Error::new(source.kind(), why),
+        })
+    }
+
+    /// Connects to `destination` and returns its node.
+    pub(super) async fn connect(&self, destination: Destination) -> Result<Node, NodeError> {
+        match destination.endpoint.connect(self.shared.transport).await {
+            Ok(channels) => Ok(self.node(destination, channels)),
+            Err(status) => {
+                let NodeAddress { id, name, .. } = destination.address;
+                Err(NodeError::new(id, name, never_sent(&status)))
+            }
+        }
+    }
+
+    /// Returns a node that connects on its first call.
+    pub(super) fn connect_lazy(&self, destination: Destination) -> Node {
+        let channels = destination.endpoint.connect_lazy();
+        self.node(destination, channels)
+    }
+
+    fn node(&self, destination: Destination, channels: Channels) -> Node {
+        Node::new(
+            destination.address,
+            channels,
+            None,
+            &self.shared,
+            destination.tasks,
+            self.runtime_watch.clone(),
+        )
+    }
+
+    /// Resolves `address` for deriving a node id, preferring the first IPv4 result.
+    async fn look_up(&self, address: &Address) -> io::Result<SocketAddr> {
+        let resolving = self.connection.resolver.resolve(address);
+        let resolved = tokio::time::timeout(self.connection.connect_timeout, resolving).await??;
+        let first = resolved.into_iter().min_by_key(SocketAddr::is_ipv6);
+        first.ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+}
+
+/// Validates a node's id and parses its address.
+pub(super) fn node_address(id: NodeId, address: &str) -> Result<NodeAddress, ManagerError> {
+    check_id(NodeAddress {
+        id,
+        name: Arc::from(Address::trim(address)),
+        address: parse(address)?,
+    })
+}
+
+pub(super) fn check_id(address: NodeAddress) -> Result<NodeAddress, ManagerError> {
+    match address.id.get() {
+        0 => Err(ManagerError::ReservedId {
+            node: address.spec(),
+        }),
+        _ => Ok(address),
+    }
+}
+
+/// Checks that ids and addresses are unique.
+pub(super) fn check_distinct<'a>(
+    addresses: impl IntoIterator<Item = &'a NodeAddress>,
+) -> Result<(), ManagerError> {
+    let mut by_id: HashMap<NodeId, NodeSpec> = HashMap::new();
+    let mut by_address: HashMap<&Address, NodeSpec> = HashMap::new();
+    for address in addresses {
+        let second = address.spec();
+        if let Some(first) = by_address.insert(&address.address, second.clone()) {
+            return Err(ManagerError::DuplicateAddress { first, second });
+        }
+        if let Some(first) = by_id.insert(second.id, second.clone()) {
+            return Err(ManagerError::DuplicateId { first, second });
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn check_distinct_ids(addresses: &[NodeAddress]) -> Result<(), ManagerError> {
+    let mut by_id = HashMap::new();
+    for second in addresses {
+        if let Some(first) = by_id.insert(second.id, second) {
+            let (first, second) = (first.spec(), second.spec());
+            return Err(ManagerError::DuplicateId { first, second });
+        }
+    }
+    Ok(())
+}
+
+/// Parses an address (`host:port`).
+fn parse(address: &str) -> Result<Address, ManagerError> {
+    Address::parse(address).map_err(|source| ManagerError::InvalidAddress {
+        address: address.to_owned(),
+        source,
+    })
+}
