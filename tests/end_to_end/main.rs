@@ -11,8 +11,6 @@ mod lanes;
 mod nodes;
 mod observe;
 mod one_way;
-#[path = "../manual/operations.rs"]
-mod operations;
 mod policies;
 mod proxies;
 mod server;
