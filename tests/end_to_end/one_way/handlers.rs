@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use futures::StreamExt;
 use gorums_runtime::server::Clients;
 use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::join_all;
-use futures::{FutureExt, StreamExt};
+use futures::StreamExt;
 use gorums_runtime::server::{Clients, StreamLimits};
 use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{Manager, ManagerBuilder, NodeId, Server, Transport};
