@@ -3,8 +3,8 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::join_all;
 use futures::StreamExt;
+use futures::future::join_all;
 use gorums_runtime::server::{Clients, StreamLimits};
 use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{Manager, ManagerBuilder, NodeId, Server, Transport};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use gorums_runtime::{Manager, NodeId, RunningSystem, System, SystemBuilder, testing};
 use tests::member::{Member, register};
 use tests::register::ReadRequest;
-use tests::{on_both, soon};
+use tests::{on_both, settle, soon};
 use tokio::time::Instant;
 use tonic::Code;
 
@@ -191,6 +191,8 @@ async fn superseded_anonymous_process_is_rejected_with_a_delay() {
         nodes.nodes().next().expect("a node").clone()
     });
     let first = RawClient::open_to(&older, &TWO).await.expect("a stream");
+    // Without addresses, only the times of their connections tell the processes apart.
+    settle().await;
     let mut stays = RawClient::open_to(&newer, &TWO).await.expect("a stream");
     let ended = first.end().await.expect_err("a newer process has the id");
     assert_eq!(ended.code(), Code::Aborted);

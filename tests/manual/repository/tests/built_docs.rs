@@ -37,9 +37,8 @@ fn links(html: &str) -> impl Iterator<Item = &str> {
             .chain(it.split(" src=\"").skip(1))
     });
     let links = values.filter_map(|it| it.split('"').next());
-    links.filter(|it| {
-        !it.split('/').next().unwrap_or_default().ends_with(':') && !it.starts_with("data:")
-    })
+    // URLs and paths of items in other crates have a colon. The anchors of source pages are line ranges.
+    links.filter(|it| !it.contains(':') && !it.contains(".rs.html"))
 }
 
 fn exists(page: &Path, link: &str) -> bool {
@@ -48,8 +47,10 @@ fn exists(page: &Path, link: &str) -> bool {
         "" => page.to_owned(),
         file => page.with_file_name(file),
     };
-    let has_anchor =
-        |html: String| anchor.is_empty() || html.contains(&format!(" id=\"{anchor}\""));
+    let has_anchor = |html: String| {
+        let is_redirect = html.contains("http-equiv=\"refresh\"");
+        anchor.is_empty() || is_redirect || html.contains(&format!(" id=\"{anchor}\""))
+    };
     fs::read_to_string(target).is_ok_and(has_anchor)
 }
 
