@@ -26,7 +26,8 @@ pub(crate) struct Call {
     unit: Unit,
 }
 
-const CONFLICT: &str = "their .proto files declare it differently, so one call cannot take both";
+const CONFLICT: &str =
+    "they declare a type differently, so only separate directories or another name can keep both";
 
 /// Calls by their numbers.
 type Calls = BTreeMap<usize, Arc<Call>>;
@@ -77,6 +78,8 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
         writers: &writers,
         files,
         merged: Calls::new(),
+        unit: None,
+        failures: Vec::new(),
         overwritten: BTreeMap::new(),
     };
     // A merge can add files that belong to yet another call.
@@ -96,6 +99,10 @@ struct Merge<'a> {
     files: Vec<GeneratedFile>,
     /// The earlier calls that `files` include.
     merged: Calls,
+    /// The source of `files`, if they include earlier calls.
+    unit: Option<Unit>,
+    /// The problems of the merges that have failed.
+    failures: Vec<String>,
     /// The earlier calls that cannot be merged, with the reasons.
     overwritten: BTreeMap<usize, String>,
 }
@@ -141,7 +148,8 @@ impl Merge<'_> {
         let mut all = self.merged.clone();
         all.extend(calls.clone());
         let units: Vec<_> = all.values().map(|call| &call.unit).collect();
-        match self.call.unit.merge(&units).generate() {
+        let unit = self.call.unit.merge(&units);
+        match unit.generate() {
             Ok(mut files) => {
                 // An earlier call must not take back a file that a later one has overwritten.
                 files.retain(|file| {
@@ -149,11 +157,12 @@ impl Merge<'_> {
                     self.files.iter().any(|own| own.name == file.name)
                         || writers.is_none_or(|it| it.keys().any(|it| all.contains_key(it)))
                 });
-                (self.files, self.merged) = (files, all);
+                (self.files, self.merged, self.unit) = (files, all, Some(unit));
             }
             Err(problems) => {
                 let reasons = calls.into_keys().map(|it| (it, problems.to_string()));
                 self.overwritten.extend(reasons);
+                self.failures.push(problems.to_string());
             }
         }
         true
@@ -164,9 +173,19 @@ impl Merge<'_> {
         if earlier.unit.parameters() != self.call.unit.parameters() {
             return Some("they have different parameters");
         }
+        // The build script has moved the earlier code away. Only a loss from a shared file is a reason to generate it again.
+        let mut paths = self.writers.iter();
+        let is_moved =
+            paths.any(|(path, calls)| calls.contains_key(&earlier.number) && !path.exists());
+        let mut changes = self.changes();
+        if is_moved && changes.all(|(file, old, _)| lost_item(&old, &file.content).is_none()) {
+            return Some("its output has been moved");
+        }
         // Two versions of one package, for example. The build script may have copied the first one's code elsewhere.
-        let is_other_version = |it: &Redeclared| !it.is_imported && !it.broken_files.is_empty();
-        let redeclared = earlier.unit.redeclared_by(&self.call.unit);
+        let is_same_proto = earlier.descriptors.names.last() == self.call.descriptors.names.last();
+        let is_other_version =
+            |it: &Redeclared| (is_same_proto || !it.is_imported) && !it.broken_files.is_empty();
+        let redeclared = earlier.unit.redeclared_by(&self.call.unit, &self.call.unit);
         redeclared.iter().any(is_other_version).then_some(CONFLICT)
     }
 
@@ -181,22 +200,31 @@ impl Merge<'_> {
             item: item.trim().to_owned(),
             reason: reason.to_owned(),
         };
-        let (mut warnings, mut affected) = (Vec::new(), Calls::new());
+        let (mut warnings, mut affected, mut changed) = (Vec::new(), Calls::new(), HashSet::new());
         for (file, old, calls) in self.changes() {
             let reason = calls.keys().find_map(|it| self.overwritten.get(it));
-            if let Some(reason) = reason
-                && let Some(item) = lost_item(&old, &file.content)
-            {
-                warnings.push(overwrite(&file.name, item, reason));
+            if let Some(reason) = reason {
+                // A failed merge can also replace an item with another of the same Rust name.
+                let whole_file = self.failures.contains(reason).then_some(&*file.name);
+                let item = lost_item(&old, &file.content).or(whole_file);
+                warnings.extend(item.map(|item| overwrite(&file.name, item, reason)));
             }
+            changed.insert(&file.name);
             affected.extend(calls);
         }
-        let mut reported = HashSet::new();
+        let (mut reported, output) = (
+            HashSet::new(),
+            self.unit.as_ref().unwrap_or(&self.call.unit),
+        );
         for (number, earlier) in affected {
             let survives = |name: &String| {
                 self.merged.contains_key(&number) || self.files.iter().all(|it| it.name != *name)
             };
-            for redeclared in earlier.unit.redeclared_by(&self.call.unit) {
+            let redeclared = earlier
+                .unit
+                .redeclared_by(&self.call.unit, output)
+                .into_iter();
+            for redeclared in redeclared.filter(|it| changed.contains(&it.file)) {
                 let problem = overwrite(&redeclared.file, &redeclared.name, CONFLICT);
                 if redeclared.broken_files.iter().any(survives) {
                     return Err(problem);

@@ -212,7 +212,7 @@ fn later_declaration_wins_if_the_earlier_call_is_unharmed() {
             types("uint64 renamed = 1; string s = 2;", "bool b = 1;"),
             Some("pub renamed: u64"),
         ),
-        (types("uint64 n = 1;", "bool b = 1;"), None),
+        (types("uint64 n = 1;", "bool b = 1;"), Some("pub n: u64")),
         (
             types(
                 "uint64 other = 1; string s = 2; uint64 n = 3;",
@@ -361,6 +361,54 @@ fn changed_type_is_accepted_if_no_remaining_code_sends_it() {
         let code = String::from_utf8(code.concat()).unwrap();
         let has = ["mod a_gorums", "mod b_gorums"].map(|it| code.contains(it));
         assert_eq!(has, [keeps_a, true], "{parameters}: {a}");
+    }
+}
+
+#[test]
+fn third_call_cannot_restore_a_service_with_another_request() {
+    let service = |field: &str, name: &str| {
+        format!(
+            "package x; import 'types.proto'; message R {{ {field} n = 1; }}
+             service {name} {{ rpc Get(R) returns (p.Id); }}"
+        )
+    };
+    let project = Project::new(&[
+        ("a.proto", &service("uint64", "A")),
+        ("b.proto", &service("string", "B")),
+        ("types.proto", NUMBER_ID),
+        ("tag.proto", "package p; message Tag {}"),
+    ]);
+    let _ = compile_all(
+        &project,
+        &[("", "a.proto"), ("", "b.proto"), ("", "tag.proto")],
+    );
+    assert!(!project.code("x.rs").contains("a_gorums"));
+}
+
+#[test]
+fn output_that_the_script_has_moved_or_copied_is_not_merged() {
+    let service = |name: &str| {
+        format!(
+            "package p; import 'types.proto'; import 'shared.proto';
+             service {name} {{ rpc Get(Id) returns (Id); }}"
+        )
+    };
+    for (is_moved, second) in [(true, "b/other.proto"), (false, "b/api.proto")] {
+        let project = Project::new(&[
+            ("a/api.proto", &service("A")),
+            ("a/types.proto", NUMBER_ID),
+            ("a/shared.proto", "package c; message Old {}"),
+            (second, &service("B")),
+            ("b/types.proto", TEXT_ID),
+            ("b/shared.proto", "package c; message Old {} message New {}"),
+        ]);
+        project.compile("", "a/api.proto").unwrap();
+        if is_moved {
+            fs::rename(project.path("out/p.rs"), project.path("out/a.rs")).unwrap();
+        }
+        project.compile("", second).unwrap();
+        let has = |item| project.code("p.rs").contains(item);
+        assert_eq!(["a_gorums", "b_gorums"].map(has), [false, true]);
     }
 }
 

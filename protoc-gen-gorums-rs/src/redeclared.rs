@@ -44,9 +44,10 @@ struct Member {
 }
 
 impl<'a> Run<'a> {
-    /// Returns the declarations of this run that `later` changes.
-    pub(crate) fn redeclared_by(self, later: Run<'_>) -> Vec<Redeclared> {
-        let theirs: HashMap<_, _> = later.declarations().collect();
+    /// Returns the declarations of this run that differ in `output`, which is `later` merged with any earlier runs.
+    pub(crate) fn redeclared_by(self, later: Run<'_>, output: Run<'_>) -> Vec<Redeclared> {
+        let taken_over: HashSet<_> = later.declarations().map(|(key, _)| key).collect();
+        let theirs: HashMap<_, _> = output.declarations().collect();
         let (mut roots, mut changed) = (Vec::new(), Vec::new());
         let mut members = HashMap::new();
         let imported: HashSet<_> = (self.sources.iter().flat_map(|it| &it.proto.dependency))
@@ -54,12 +55,18 @@ impl<'a> Run<'a> {
             .collect();
         for ((name, file), ours) in self.declarations() {
             let is_imported = imported.contains(ours.name());
-            let Some(&other) = theirs.get(&(name.clone(), file.clone())) else {
-                // Most of an import is unused, but any service may be called.
-                let services = ours.element().services();
-                if !is_imported || services.iter().any(|it| it.full_name == name) {
-                    roots.push((name, file));
-                }
+            let key = (name.clone(), file.clone());
+            // Most of an import is unused, but any service may be called.
+            let is_service = || {
+                ours.element()
+                    .services()
+                    .iter()
+                    .any(|it| it.full_name == name)
+            };
+            if !taken_over.contains(&key) && (!is_imported || is_service()) {
+                roots.push(key.clone());
+            }
+            let Some(&other) = theirs.get(&key) else {
                 continue;
             };
             if ours.proto == other.proto && ours.mirror == other.mirror {
@@ -67,11 +74,11 @@ impl<'a> Run<'a> {
             }
             let (old, new) = members
                 .entry((ours.name(), other.name()))
-                .or_insert_with(|| (self.members(ours), later.members(other)));
+                .or_insert_with(|| (self.members(ours), output.members(other)));
             let old = old.iter().filter(|it| is_within(&it.full_name, &name));
             let lost: Vec<_> = old.filter(|it| !new.contains(it)).collect();
             if !lost.is_empty() {
-                let is_compatible = lost.iter().all(|it| it.is_encoded_by(new));
+                let is_compatible = !lost.iter().any(|it| it.conflicts_with(new));
                 changed.push((name, file, is_imported, is_compatible));
             }
         }
@@ -174,13 +181,12 @@ impl<'a> Run<'a> {
 }
 
 impl Member {
-    /// Returns whether one of `others` is the same on the wire. It may have another name, unless the old one has moved.
-    fn is_encoded_by(&self, others: &[Self]) -> bool {
-        let is_same = |it: &Self| it.key == self.key && it.encoding == self.encoding;
-        match others.iter().find(|it| it.full_name == self.full_name) {
-            Some(namesake) => is_same(namesake),
-            None => others.iter().any(is_same),
-        }
+    /// Returns whether one of `others` has this member's name or number, but differs on the wire. A member that is merely
+    /// missing or renamed is no conflict, because code that uses it fails to compile.
+    fn conflicts_with(&self, others: &[Self]) -> bool {
+        let namesake = others.iter().find(|it| it.full_name == self.full_name);
+        let successor = namesake.or_else(|| others.iter().find(|it| it.key == self.key));
+        successor.is_some_and(|it| it.key != self.key || it.encoding != self.encoding)
     }
 }
 

@@ -58,13 +58,13 @@ impl Unit {
         }
     }
 
-    /// Returns the declarations that the output of `later` replaces with different ones.
-    pub fn redeclared_by(&self, later: &Self) -> Vec<Redeclared> {
-        let [earlier, later] = [self, later].map(|unit| Run {
+    /// Returns the declarations that differ in `output`, which is `later` or the result of its merge.
+    pub fn redeclared_by(&self, later: &Self, output: &Self) -> Vec<Redeclared> {
+        let [earlier, later, output] = [self, later, output].map(|unit| Run {
             sources: &unit.sources,
             parameters: &unit.parameters,
         });
-        earlier.redeclared_by(later)
+        earlier.redeclared_by(later, output)
     }
 
     /// Generates the unit's files, sorted by name.
