@@ -16,5 +16,6 @@ mod proxies;
 mod server;
 mod shutdown;
 mod system;
+mod test_kit;
 mod tls;
 mod wire;

@@ -34,7 +34,7 @@ impl Client {
     }
 
     pub fn new(manager: Manager) -> Self {
-        let options = CallOptions::new().with_timeout(TIMEOUT);
+        let options = CallOptions::inherit().with_timeout(TIMEOUT);
         Self {
             register: RegisterConfiguration::new(manager.configuration()).with_options(options),
             manager,

@@ -249,8 +249,11 @@ impl Server {
         self
     }
 
-    /// Makes clients replace each connection after `age`, so that names are resolved and certificates are verified again. Calls
-    /// on the old connection have the [`grace`](Self::grace) period to finish. By default, and with zero, connections do not age.
+    /// Makes clients move to a new connection after `age`, so that names are resolved and certificates are verified again. By
+    /// default, and with zero, connections do not age.
+    ///
+    /// A client has the [`grace`](Self::grace) period to move. Calls and reply streams that have started keep its old connection
+    /// open until they end.
     pub fn max_connection_age(mut self, age: Duration) -> Self {
         self.transport = self
             .transport

@@ -61,8 +61,10 @@ impl Replicas {
         self.manager.configuration()
     }
 
-    /// Stops a replica as if its machine had failed: its connections break, and it refuses new ones. Does nothing if
-    /// there is no such replica. This corresponds to [`Systems::kill`](super::Systems::kill), whereas `Systems::stop` is graceful.
+    /// Kills a replica: its connections are reset, and it refuses new ones. Running handlers may continue, but cannot send
+    /// anything. Does nothing if there is no such replica.
+    ///
+    /// This corresponds to [`Systems::kill`](super::Systems::kill), whereas `Systems::stop` is graceful.
     pub fn stop(&self, id: NodeId) {
         self.servers.kill(id);
     }

@@ -20,7 +20,8 @@ use crate::util::Mutex;
 /// In-memory servers, each behind a [`Link`]. Use this instead of [`replicas`](super::replicas) to choose the links, or the
 /// options of servers and managers.
 ///
-/// Clones refer to the same servers. They run until all clones and all their [clients](Self::client) are dropped.
+/// Clones refer to the same servers. They run until all clones and all their [clients](Self::client) are dropped. Clients have no IP
+/// address, so the limits per client and per address do not apply.
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -53,7 +54,8 @@ struct Host {
 
 impl Servers {
     /// Starts the servers with the ids 1, 2, 3 and so on. A server is a generated replica server, a
-    /// [`Router`](crate::server::Router) or a [`Server`]. Keep a clone of its link to pause or reset it later.
+    /// [`Router`](crate::server::Router) or a [`Server`]. Give each server its own link, and keep a
+    /// clone to pause or reset it later.
     ///
     /// # Panics
     ///
@@ -99,8 +101,8 @@ impl Servers {
         self.connect(id, &host.ok_or(io::ErrorKind::ConnectionRefused)?.link)
     }
 
-    /// Stops a server as if its machine had failed: all connections on its link break, and it refuses new ones. Does
-    /// nothing if there is no such server.
+    /// Kills a server: all connections on its link are reset, and it refuses new ones. Running handlers may continue, but cannot
+    /// send anything. Does nothing if there is no such server.
     pub fn kill(&self, id: NodeId) {
         if let Some(host) = self.hosts.get(&id) {
             host.abort.abort();

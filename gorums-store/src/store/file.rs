@@ -39,8 +39,8 @@ impl File {
                 return Err("it is empty".into());
             }
             let mut database = open_database(storage)?;
-            // redb does not verify checksums on ordinary reads. A mismatch is an error here, because both closing and crash
-            // recovery end in a two-phase commit. `Ok(false)` is not damage: redb rebuilt its free-page map, which an
+            // redb does not verify checksums on ordinary reads. A crash cannot explain a mismatch here: closing and
+            // crash recovery both end in a two-phase commit. `Ok(false)` is not damage: redb rebuilt its free-page map, which an
             // interrupted open leaves outdated.
             database.check_integrity()?;
             let label = schema::read_label(&database)?;

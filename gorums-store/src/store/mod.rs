@@ -140,7 +140,7 @@ impl Store {
         founders.collect()
     }
 
-    /// Returns a name for [`SystemBuilder::cluster`](gorums_runtime::SystemBuilder::cluster), so that members with different
+    /// Returns a name for `SystemBuilder::cluster`, so that members with different
     /// founders reject each other.
     ///
     /// Returns `None` if there are no founders, if their ids do not fit in a name, or if the file was created in format 1.

@@ -251,7 +251,7 @@ async fn unread_replies_are_bounded_across_a_peers_streams() {
         .peer_reply_bytes(12 * MIB)
         .streams_per_address(12);
     let server = serve(&cluster, limits).await;
-    // The second stream can use the remaining budget, and the others get one reply each.
+    // The first two streams use up the budget. Each later stream may still queue one reply.
     let (mut streams, mut kept) = (Vec::new(), 0);
     for _ in 0..4 {
         let replies = unread(connect(&server).await, 1..=20, MIB, true).await;

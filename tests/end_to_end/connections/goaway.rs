@@ -8,13 +8,14 @@ use std::time::Duration;
 use futures::future::join_all;
 use gorums_runtime::codegen::ProstCodec;
 use gorums_runtime::server::{Clients, RunningServer};
-use gorums_runtime::{Manager, ManagerBuilder, Server, Transport};
+use gorums_runtime::testing::{Link, Servers};
+use gorums_runtime::{Manager, ManagerBuilder, NodeId, Server, Transport};
 use tests::network::Network;
 use tests::numbered::numbered_gorums::NumberedNode;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, connect, request, wish};
 use tests::spec::Count;
-use tests::{on_both, settle, soon};
+use tests::{SECOND, on_both, settle, soon};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::net::TcpStream;
 use tonic::codegen::http::uri::PathAndQuery;
@@ -268,4 +269,28 @@ async fn client_stays_reachable_for_reverse_calls_across_goaway() {
         call.await.expect("no call is lost");
     }
     assert!(cluster.began_at(2).into_iter().eq(1..=calls));
+}
+
+#[tokio::test(start_paused = true)]
+async fn connections_age_unless_the_age_is_zero_or_unlimited() {
+    for (age, ages) in [
+        (SECOND, true),
+        (Duration::ZERO, false),
+        (Duration::MAX, false),
+    ] {
+        let server = Server::new(Cluster::start(0).router(1)).max_connection_age(age);
+        let servers = Servers::start([(server, Link::new())]);
+        let dials = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&dials);
+        let builder = servers.client().connector(move |_| {
+            counter.fetch_add(1, Ordering::Relaxed);
+            std::future::ready(servers.connect(NodeId::new(1), &Link::new()))
+        });
+        let all = connect(builder, Count(1)).await;
+        for number in 0..5 {
+            all.quorum(request(number)).await.expect("a reply");
+            tokio::time::sleep(SECOND).await;
+        }
+        assert_eq!(dials.load(Ordering::Relaxed) > 1, ages, "{age:?}");
+    }
 }

@@ -23,7 +23,7 @@ use crate::util::debug_fields;
 /// A gRPC channel to a node, for use with any tonic client: `StorageClient::new(node.channel())`.
 /// Created by [`Node::channel`]. Clones are cheap and share the connection.
 ///
-/// It wraps tonic's [`Channel`](tonic::transport::Channel) and protects it from faulty nodes. Headers and trailers that would
+/// It wraps tonic's `Channel` and protects it from faulty nodes. Headers and trailers that would
 /// make tonic panic are sanitized, and a broken connection or stream is always reported as
 /// `Unavailable`. As with other calls, a member of a system sends its identity, and a response from
 /// the wrong node is an error.
