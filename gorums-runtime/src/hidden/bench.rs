@@ -13,12 +13,12 @@ use crate::wire::{GrpcFrame, MessageHeader, MethodName, PREFIX_BYTES, StreamMess
 ///
 /// Fails if the message exceeds gRPC's limit.
 pub fn encode(
-    number: u64,
+    call_id: u64,
     method: &MethodDescriptor,
     request: &impl Message,
 ) -> Result<Encoded, Status> {
     let head = MessageHeader {
-        number,
+        call_id,
         method: Some(MethodName::Descriptor(method)),
         ..MessageHeader::default()
     };

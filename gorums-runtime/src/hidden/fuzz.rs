@@ -18,7 +18,7 @@ pub enum Event {
     Malformed,
     /// A message that is too large.
     TooLarge {
-        /// The call number, if it is near the start of the message.
+        /// The call id, if it is near the start of the message.
         number: u64,
         /// The method name, if it is near the start of the message.
         method: Vec<u8>,
@@ -28,7 +28,7 @@ pub enum Event {
 /// An owned copy of a decoded message.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Message {
-    /// The call's number.
+    /// The call's id.
     pub number: u64,
     /// The method's name.
     pub method: Vec<u8>,
@@ -65,7 +65,7 @@ impl Deframing {
             Received::Message(message) => Event::Message(Message::of(message)),
             Received::Malformed(_) => Event::Malformed,
             Received::TooLarge(message, _) => Event::TooLarge {
-                number: message.number(),
+                number: message.call_id(),
                 method: message.method().to_vec(),
             },
         }))
@@ -92,7 +92,7 @@ impl Message {
         let has_excess = message.excess().is_some();
         let failure = message.failure().filter(|_| !has_excess);
         Self {
-            number: message.number(),
+            number: message.call_id(),
             method: message.method().to_vec(),
             failure: failure.map(|status| (status.code(), status.message().to_string())),
             entries: message
@@ -112,7 +112,7 @@ impl Message {
             failure.map(|(code, text)| RpcStatus::from_status(&Status::new(*code, text.as_str())));
         let entry = self.entries.first();
         let head = MessageHeader {
-            number: self.number,
+            call_id: self.number,
             method: Some(MethodName::Received(&self.method)),
             status: status.as_ref(),
             entry: entry.map(|(key, value)| (key.as_str(), value.as_bytes())),

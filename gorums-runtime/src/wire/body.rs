@@ -221,33 +221,33 @@ mod tests {
         (queue, body)
     }
 
-    fn push(queue: &Queue, number: u64) {
+    fn push(queue: &Queue, call_id: u64) {
         let head = MessageHeader {
-            number,
+            call_id,
             ..MessageHeader::default()
         };
         let frame = head.encode_empty().expect("it is small");
         assert!(queue.push(&frame));
     }
 
-    /// Returns the call numbers of the messages in `bytes`.
-    fn numbers(bytes: Bytes) -> Vec<u64> {
+    /// Returns the call ids of the messages in `bytes`.
+    fn call_ids(bytes: Bytes) -> Vec<u64> {
         let mut deframer = Deframer::new(1000);
         deframer.push(bytes);
-        let mut numbers = Vec::new();
+        let mut call_ids = Vec::new();
         while let Some(received) = deframer.next().expect("they are messages") {
             match received.decode() {
-                Received::Message(message) => numbers.push(message.number()),
+                Received::Message(message) => call_ids.push(message.call_id()),
                 other => panic!("{other:?}"),
             }
         }
-        numbers
+        call_ids
     }
 
     fn next(body: &mut InterleavedBody<Queue>) -> Poll<Option<Vec<u64>>> {
         let mut cx = Context::from_waker(Waker::noop());
         let messages = ready!(body.poll_messages(&mut cx));
-        Poll::Ready(messages.map(|messages| numbers(messages.into_bytes())))
+        Poll::Ready(messages.map(|messages| call_ids(messages.into_bytes())))
     }
 
     #[test]

@@ -265,7 +265,7 @@ mod tests {
 
     fn message(method: &str, payload: &impl Message) -> Vec<u8> {
         let header = MessageHeader {
-            number: 7,
+            call_id: 7,
             method: Some(MethodName::Received(method.as_bytes())),
             entry: Some(("key", b"value")),
             ..MessageHeader::default()

@@ -63,7 +63,7 @@ impl Usage {
 pub(crate) struct Grant(pub(crate) u64);
 
 impl Grant {
-    /// Encodes the grant. `direction` is the call number bit of the calls that it covers.
+    /// Encodes the grant. `direction` is the call id bit of the calls that it covers.
     pub(crate) fn encode(self, direction: u64) -> Option<GrpcFrame> {
         encode(direction, &self.0.to_string())
     }
@@ -75,7 +75,7 @@ impl Grant {
 
 fn encode(direction: u64, value: &str) -> Option<GrpcFrame> {
     let header = MessageHeader {
-        number: direction,
+        call_id: direction,
         entry: Some((CREDIT, value.as_bytes())),
         ..MessageHeader::default()
     };
@@ -93,7 +93,7 @@ fn value<'a>(message: &'a StreamMessage<'_>) -> Option<&'a str> {
 pub(crate) struct SendCredit {
     /// `None` unless the other end has announced that it grants credit.
     limit: Option<u64>,
-    /// The call number bit of the stream's calls.
+    /// The call id bit of the stream's calls.
     direction: u64,
     used: u64,
     reported: Usage,

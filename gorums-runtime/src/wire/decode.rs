@@ -21,10 +21,10 @@ const MAX_STATUS_DETAILS: usize = 256;
 
 /// A received request or reply: a `stream.Message`.
 ///
-/// Most messages have only a number, a method and a payload, which borrow from the receive buffer.
+/// Most messages have only a call id, a method and a payload, which borrow from the receive buffer.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct StreamMessage<'a> {
-    number: u64,
+    call_id: u64,
     method: &'a [u8],
     payload: Payload<'a>,
     /// The metadata, unless the slow path stored it in `extras`.
@@ -80,20 +80,20 @@ impl<'a> StreamMessage<'a> {
         Ok(message)
     }
 
-    /// Decodes the common layout: number, method name, metadata and payload, in that order.
+    /// Decodes the common layout: call id, method name, metadata and payload, in that order.
     #[inline(always)]
     pub(super) fn decode_fast(bytes: &'a [u8], source: &'a Bytes) -> Option<Self> {
         let [key::NUMBER, rest @ ..] = bytes else {
             return None;
         };
-        let (number, rest) = split_varint(rest)?;
+        let (call_id, rest) = split_varint(rest)?;
         let (method, rest) = split_field(key::METHOD, rest)?;
         let (entries, rest) = EntryIter::split(rest)?;
         let (payload, []) = split_field(key::PAYLOAD, rest)? else {
             return None;
         };
         Some(Self {
-            number,
+            call_id,
             method,
             payload: Payload::new(payload, source),
             entries,
@@ -111,7 +111,7 @@ impl<'a> StreamMessage<'a> {
 
     fn empty(source: &'a Bytes) -> Self {
         Self {
-            number: 0,
+            call_id: 0,
             method: &[],
             payload: Payload::new(&[], source),
             entries: EntryIter::NONE,
@@ -125,9 +125,9 @@ impl<'a> StreamMessage<'a> {
         self
     }
 
-    /// Returns the call number.
-    pub(crate) fn number(&self) -> u64 {
-        self.number
+    /// Returns the call id.
+    pub(crate) fn call_id(&self) -> u64 {
+        self.call_id
     }
 
     /// Returns the method name, as `package.Service.Method`.
@@ -180,7 +180,7 @@ impl<'a> StreamMessage<'a> {
             let (tag, wire_type) = encoding::decode_key(&mut rest)?;
             if tag == 1 {
                 encoding::check_wire_type(WireType::Varint, wire_type)?;
-                self.number = encoding::decode_varint(&mut rest)?;
+                self.call_id = encoding::decode_varint(&mut rest)?;
                 continue;
             }
             if tag > 5 {
@@ -330,7 +330,7 @@ mod tests {
             b"\x2a\x01a\x12\x03p.S\x08\x07\x2a\x02bc\x30\x01\x3a\x01x\x08\x85\x01",
         );
         let message = decode(&bytes).expect("it is well-formed");
-        assert_eq!((message.number(), message.method()), (133, &b"p.S"[..]));
+        assert_eq!((message.call_id(), message.method()), (133, &b"p.S"[..]));
         assert_eq!(message.payload().bytes(), b"bc");
     }
 
@@ -340,7 +340,7 @@ mod tests {
             b"\x88\x00\x07\x92\x80\x00\x03p.S\xaa\x00\x02bc\xa2\x00\x03\x0a\x01k",
         );
         let message = decode(&bytes).expect("it is well-formed");
-        assert_eq!((message.number(), message.method()), (7, &b"p.S"[..]));
+        assert_eq!((message.call_id(), message.method()), (7, &b"p.S"[..]));
         assert_eq!(message.payload().bytes(), b"bc");
         assert_eq!(Vec::from_iter(message.entries()), [("k", "")]);
         decode(&Bytes::from_static(b"\x8a\x00\x00")).expect_err("a number is no string");
@@ -350,7 +350,7 @@ mod tests {
     fn missing_fields_are_empty() {
         let bytes = Bytes::new();
         let message = decode(&bytes).expect("it is well-formed");
-        assert_eq!((message.number(), message.method()), (0, &b""[..]));
+        assert_eq!((message.call_id(), message.method()), (0, &b""[..]));
         assert!(message.failure().is_none() && !message.has(""));
         assert!(message.payload().bytes().is_empty());
     }
@@ -363,7 +363,7 @@ mod tests {
         }
         let beginning = whole.slice(..10);
         let beginning = StreamMessage::decode_truncated(&beginning);
-        assert_eq!((beginning.number(), beginning.method()), (7, &b"p.S"[..]));
+        assert_eq!((beginning.call_id(), beginning.method()), (7, &b"p.S"[..]));
         assert!(beginning.payload().bytes().is_empty());
         let endless = Bytes::from_static(b"\x2a\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01");
         decode(&endless).expect_err("nothing is as long");
@@ -407,7 +407,7 @@ mod tests {
             accepted += 1;
             let slow = StreamMessage::decode_slow(&bytes, &bytes).expect("the fast path took it");
             let fields =
-                |it: &StreamMessage<'_>| (it.number, it.method.to_vec(), it.payload.share());
+                |it: &StreamMessage<'_>| (it.call_id, it.method.to_vec(), it.payload.share());
             assert_eq!(fields(&fast), fields(&slow));
             assert!(fast.entries().eq(slow.entries()) && slow.failure().is_none());
             assert_eq!(fast.entries().timeout(), slow.entries().timeout());

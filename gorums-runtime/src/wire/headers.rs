@@ -66,7 +66,7 @@ pub(crate) const MIN_CLIENT_KEEP_ALIVE: Duration = Duration::from_millis(100);
 /// The metadata key that tells a client behind a proxy that the server has sent GOAWAY.
 pub(crate) const GOAWAY: &str = "gorums-goaway";
 
-/// The metadata key of a head-of-line blocking notice. The value is the blocking call's number, a space, and its
+/// The metadata key of a head-of-line blocking notice. The value is the blocking call's id, a space, and its
 /// method.
 pub(crate) const BLOCKED_NOTICE: &str = "gorums-held-turn";
 

@@ -8,31 +8,31 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use http::HeaderValue;
 
-/// The call number bit that marks one-way calls, which are not in the table of in-flight calls.
+/// The call id bit that marks one-way calls, which are not in the table of in-flight calls.
 const ONE_WAY: NonZeroU64 = NonZeroU64::new(1 << 62).expect("it is not 0");
 
-/// The call number bit that marks calls made by a handler.
+/// The call id bit that marks calls made by a handler.
 const NESTED: u64 = 1 << 61;
 
-/// The call number bit that marks reverse calls, from a server to its client, and their replies.
+/// The call id bit that marks reverse calls, from a server to its client, and their replies.
 pub(crate) const FROM_SERVER: u64 = 1 << 63;
 
-/// The number that matches a call's replies to its request. Zero is reserved for control messages.
+/// The id that matches a call's replies to its request. Zero is reserved for control messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) struct CallNumber(NonZeroU64);
+pub(crate) struct CallId(NonZeroU64);
 
-impl CallNumber {
-    /// Converts a number from the wire. Returns `None` for 0.
-    pub(crate) fn received(number: u64) -> Option<Self> {
-        NonZeroU64::new(number).map(Self)
+impl CallId {
+    /// Converts an id from the wire. Returns `None` for 0.
+    pub(crate) fn received(call_id: u64) -> Option<Self> {
+        NonZeroU64::new(call_id).map(Self)
     }
 
-    /// Returns the number of the two-way call with this index.
+    /// Returns the id of the two-way call with this index.
     pub(crate) fn call(index: u64) -> Self {
         Self(NonZeroU64::MIN.saturating_add(index))
     }
 
-    /// Returns the number of the one-way call with this index.
+    /// Returns the id of the one-way call with this index.
     pub(crate) fn one_way(index: u64) -> Self {
         Self(ONE_WAY | index)
     }
@@ -43,8 +43,8 @@ impl CallNumber {
     }
 
     /// Returns whether a handler at the sender is waiting for the reply to this call.
-    pub(crate) fn is_nested(number: u64) -> bool {
-        number & NESTED != 0
+    pub(crate) fn is_nested(call_id: u64) -> bool {
+        call_id & NESTED != 0
     }
 
     /// Marks the call as a reverse call.
@@ -54,8 +54,8 @@ impl CallNumber {
 
     /// Returns the index of a one-way call, or `None` for other calls.
     pub(crate) fn one_way_index(self) -> Option<u64> {
-        let number = self.get() & !FROM_SERVER;
-        (number >> 62 == 1).then_some(number & !ONE_WAY.get())
+        let call_id = self.get() & !FROM_SERVER;
+        (call_id >> 62 == 1).then_some(call_id & !ONE_WAY.get())
     }
 
     pub(crate) fn get(self) -> u64 {
@@ -63,23 +63,23 @@ impl CallNumber {
     }
 }
 
-/// A fast hasher for locally assigned call numbers. It is not collision-resistant, so never insert a peer's numbers.
-pub(crate) type HashCallNumber = BuildHasherDefault<CallNumberHasher>;
+/// A fast hasher for locally assigned call ids. It is not collision-resistant, so never insert a peer's ids.
+pub(crate) type HashCallId = BuildHasherDefault<CallIdHasher>;
 
-/// A hasher that maps consecutive numbers to adjacent buckets. Calls that are sent together are answered together, so
+/// A hasher that maps consecutive ids to adjacent buckets. Calls that are sent together are answered together, so
 /// fewer cache lines move between threads.
 #[derive(Debug, Default)]
-pub(crate) struct CallNumberHasher(u64);
+pub(crate) struct CallIdHasher(u64);
 
-impl Hasher for CallNumberHasher {
+impl Hasher for CallIdHasher {
     fn write(&mut self, bytes: &[u8]) {
         for byte in bytes {
             self.write_u64(self.0 << 8 | u64::from(*byte));
         }
     }
 
-    fn write_u64(&mut self, number: u64) {
-        self.0 = number;
+    fn write_u64(&mut self, call_id: u64) {
+        self.0 = call_id;
     }
 
     fn finish(&self) -> u64 {
@@ -154,16 +154,16 @@ mod tests {
     #[test]
     fn flag_bits_identify_call_kind() {
         for index in [0, 1, 1 << 40] {
-            let number = CallNumber::one_way(index);
-            assert_eq!(number.one_way_index(), Some(index));
-            assert_eq!(number.reverse().one_way_index(), Some(index));
+            let call_id = CallId::one_way(index);
+            assert_eq!(call_id.one_way_index(), Some(index));
+            assert_eq!(call_id.reverse().one_way_index(), Some(index));
         }
-        for number in [1, 2, 1 << 24 | 1, 1 << 63 | 1] {
-            let number = CallNumber::received(number).expect("it is not 0");
-            assert_eq!(number.one_way_index(), None);
+        for call_id in [1, 2, 1 << 24 | 1, 1 << 63 | 1] {
+            let call_id = CallId::received(call_id).expect("it is not 0");
+            assert_eq!(call_id.one_way_index(), None);
         }
-        assert_eq!(CallNumber::received(0), None);
-        assert!(CallNumber::is_nested(CallNumber::call(7).nested().get()));
-        assert!(!CallNumber::is_nested(CallNumber::call(7).reverse().get()));
+        assert_eq!(CallId::received(0), None);
+        assert!(CallId::is_nested(CallId::call(7).nested().get()));
+        assert!(!CallId::is_nested(CallId::call(7).reverse().get()));
     }
 }

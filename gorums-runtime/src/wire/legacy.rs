@@ -269,7 +269,7 @@ mod tests {
                 let method = [&b"a.B.C"[..], b"", FLUSH_NAME][rng.usize(..3)];
                 let value = "v".repeat(rng.usize(..200));
                 let header = MessageHeader {
-                    number: rng.u64(..),
+                    call_id: rng.u64(..),
                     method: Some(MethodName::Received(method)),
                     entry: rng.bool().then_some(("key", value.as_bytes())),
                     ..MessageHeader::default()

@@ -20,7 +20,7 @@ use crate::client::node_state::NodeError;
 use crate::client::stream::Origin;
 use crate::rpc::{Deadline, DeadlineTimer, Envelope, NodeId, SendNotifier, SendResult};
 use crate::util::debug_fields;
-use crate::wire::{CallNumber, Queue};
+use crate::wire::{CallId, Queue};
 
 /// A one-way request that is waiting to be handed to the transport.
 pub(super) struct PendingSend {
@@ -44,7 +44,7 @@ enum CancelHandle {
     Call(AbortHandle),
     /// The request's id, queue and deadline. The queue is that of a client-streaming RPC, or `None`
     /// for the node stream.
-    Queued(CallNumber, Option<Arc<Queue>>, DeadlineTimer),
+    Queued(CallId, Option<Arc<Queue>>, DeadlineTimer),
 }
 
 impl PendingSend {
@@ -62,28 +62,28 @@ impl PendingSend {
                 return Self::call(node, request, deadline);
             }
             Encoded::Grpc(request) => {
-                let number = node.stream().call_ids().one_way();
-                let queued = request.send_message(node.message_streams(), number, notifier);
-                queued.map(|(queue, had_capacity)| (number, Some(queue), had_capacity))
+                let call_id = node.stream().call_ids().one_way();
+                let queued = request.send_message(node.message_streams(), call_id, notifier);
+                queued.map(|(queue, had_capacity)| (call_id, Some(queue), had_capacity))
             }
-            Encoded::NodeStream(number, frame) => frame
+            Encoded::NodeStream(call_id, frame) => frame
                 .and_then(|frame| {
-                    let sender = Origin::OneWay(number, notifier);
+                    let sender = Origin::OneWay(call_id, notifier);
                     // Steps may be stragglers, whose caller would feel no backpressure.
                     match node.steps() {
                         Some(_) => node.stream().send(&frame, sender).map(|()| true),
                         None => node.stream().send_or_wait(frame, sender),
                     }
                 })
-                .map(|had_capacity| (number, None, had_capacity)),
+                .map(|had_capacity| (call_id, None, had_capacity)),
         };
         match queued {
-            Ok((number, queue, had_capacity)) => Self {
+            Ok((call_id, queue, had_capacity)) => Self {
                 node,
                 start,
                 sent,
                 had_capacity,
-                cancel: Some(CancelHandle::Queued(number, queue, deadline.timer())),
+                cancel: Some(CancelHandle::Queued(call_id, queue, deadline.timer())),
             },
             Err(status) => {
                 let status = node.info().fail(start, status);
@@ -160,9 +160,9 @@ impl PendingSend {
     fn dequeue(&self) {
         match &self.cancel {
             Some(CancelHandle::Call(call)) => call.abort(),
-            Some(CancelHandle::Queued(number, Some(queue), _)) => queue.cancel(*number),
-            Some(CancelHandle::Queued(number, None, _)) => {
-                self.node.stream().cancel_one_way(*number)
+            Some(CancelHandle::Queued(call_id, Some(queue), _)) => queue.cancel(*call_id),
+            Some(CancelHandle::Queued(call_id, None, _)) => {
+                self.node.stream().cancel_one_way(*call_id)
             }
             None => {}
         }

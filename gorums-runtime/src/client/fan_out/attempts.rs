@@ -17,7 +17,7 @@ use crate::client::node::Node;
 use crate::client::node_state::DrainToken;
 use crate::client::options::Retry;
 use crate::rpc::{Deadline, DeadlineTimer, Envelope};
-use crate::wire::CallNumber;
+use crate::wire::CallId;
 
 /// The call ids, retained requests, shutdown tokens and timer of a call's attempts.
 pub(super) struct Attempts {
@@ -31,7 +31,7 @@ pub(super) struct Attempts {
 
 struct Slot {
     /// The call id of the latest attempt.
-    number: CallNumber,
+    call_id: CallId,
     request: Serialized,
     hold: Hold,
     /// The signal that the node has closed. Set during a back-off.
@@ -49,7 +49,7 @@ impl Attempts {
     #[cold]
     pub(super) fn new(
         nodes: &[Node],
-        number: CallNumber,
+        call_id: CallId,
         envelope: &Envelope,
         retry: Option<Retry>,
         waited: Option<Box<Waiting>>,
@@ -62,7 +62,7 @@ impl Attempts {
                 None => node.info().drain.track_standby().filter(|_| is_awaited),
             };
             Slot {
-                number,
+                call_id,
                 request: Serialized::default(),
                 hold: token.map_or(Hold::None, Hold::Standby),
                 closed: None,
@@ -77,8 +77,8 @@ impl Attempts {
     }
 
     /// Returns the call id of the latest attempt for the node at `index`.
-    pub(super) fn number(&self, index: usize) -> CallNumber {
-        self.slots[index].number
+    pub(super) fn call_id(&self, index: usize) -> CallId {
+        self.slots[index].call_id
     }
 
     /// Keeps one copy of `request` for the retries of the nodes at `indices`.
@@ -142,12 +142,12 @@ impl Attempts {
     pub(super) fn retry(&mut self, index: usize, node: &Node, envelope: &Envelope) -> Encoded {
         let slot = &mut self.slots[index];
         // A node stream must never see the same id twice.
-        let number = node.stream().call_ids().call();
+        let call_id = node.stream().call_ids().call();
         // A spawned call is no longer polled by the handler that made it.
-        let is_nested = CallNumber::is_nested(slot.number.get());
-        slot.number = if is_nested { number.nested() } else { number };
+        let is_nested = CallId::is_nested(slot.call_id.get());
+        slot.call_id = if is_nested { call_id.nested() } else { call_id };
         slot.closed = None;
-        Encoded::new(node, slot.number, &slot.request, envelope)
+        Encoded::new(node, slot.call_id, &slot.request, envelope)
     }
 
     /// Completes at `at`, which replaces the time of the previous poll.

@@ -6,12 +6,12 @@ use tonic::Status;
 use crate::client::grpc::EncodedRequest;
 use crate::client::node::Node;
 use crate::rpc::{Envelope, Transport};
-use crate::wire::{CallNumber, GrpcFrame, MessageHeader};
+use crate::wire::{CallId, GrpcFrame, MessageHeader};
 
 /// A request in the encoding of its transport. An encoding error is reported when it is sent.
 #[derive(Clone)]
 pub(crate) enum Encoded {
-    NodeStream(CallNumber, Result<GrpcFrame, Status>),
+    NodeStream(CallId, Result<GrpcFrame, Status>),
     Grpc(EncodedRequest),
 }
 
@@ -20,7 +20,7 @@ impl Encoded {
     #[inline(always)]
     pub(crate) fn new(
         node: &Node,
-        id: CallNumber,
+        id: CallId,
         request: &impl Message,
         envelope: &Envelope,
     ) -> Self {

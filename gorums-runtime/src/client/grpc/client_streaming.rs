@@ -19,7 +19,7 @@ use crate::net::channel::Channels;
 use crate::rpc::status::normalise;
 use crate::rpc::{AnyMessage, Deadline, Envelope, SendNotifier};
 use crate::util::Mutex;
-use crate::wire::{CallNumber, Capacity, FAILURES, GrpcFrame, Queue, QueueBody, RpcStatus};
+use crate::wire::{CallId, Capacity, FAILURES, GrpcFrame, Queue, QueueBody, RpcStatus};
 
 /// The number of streams kept open between calls. It stays below the 100 concurrent streams that HTTP/2 recommends that
 /// servers allow, so that a new stream never waits for an idle one.
@@ -68,7 +68,7 @@ impl MessageStreams {
         &self,
         head: Arc<RequestHead>,
         frame: &GrpcFrame,
-        number: CallNumber,
+        call_id: CallId,
         notifier: SendNotifier,
     ) -> Result<(Arc<Queue>, bool), Status> {
         let mut streams = self.streams.lock();
@@ -80,7 +80,8 @@ impl MessageStreams {
             let stream = &streams[index];
             // Counted first, so that a concurrent failure cannot miss the message.
             stream.messages.fetch_add(1, Ordering::Relaxed);
-            if let Some(had_capacity) = stream.queue.push_one_way(frame, number, notifier.clone()) {
+            if let Some(had_capacity) = stream.queue.push_one_way(frame, call_id, notifier.clone())
+            {
                 let queue = Arc::clone(&stream.queue);
                 streams[index..].rotate_left(1);
                 return Ok((queue, had_capacity));
@@ -99,7 +100,7 @@ impl MessageStreams {
             streams[evicted].queue.close();
         }
         let queue = Arc::new(Queue::new(self.capacity));
-        queue.push_one_way(frame, number, notifier);
+        queue.push_one_way(frame, call_id, notifier);
         let stream = Arc::new(MessageStream {
             head,
             queue: Arc::clone(&queue),

@@ -20,7 +20,7 @@ use crate::client::options::ManagerOptions;
 use crate::net::channel::Channels;
 use crate::rpc::status::normalise;
 use crate::rpc::{Envelope, SendNotifier, ServerId, decode};
-use crate::wire::{CallNumber, GrpcFrame, Queue};
+use crate::wire::{CallId, GrpcFrame, Queue};
 
 /// An encoded request, to send to any number of nodes.
 #[derive(Clone, Debug)]
@@ -122,11 +122,11 @@ impl EncodedRequest {
     pub(crate) fn send_message(
         self,
         streams: &MessageStreams,
-        number: CallNumber,
+        call_id: CallId,
         notifier: SendNotifier,
     ) -> Result<(Arc<Queue>, bool), Status> {
         let frame = GrpcFrame::Large(self.frame?);
-        streams.send(self.head, &frame, number, notifier)
+        streams.send(self.head, &frame, call_id, notifier)
     }
 
     /// Like [`send`](Self::send), but does not decode the reply.

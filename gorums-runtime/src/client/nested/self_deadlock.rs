@@ -25,7 +25,7 @@ pub(crate) struct BlockingCall {
     /// The member that made the call.
     pub(crate) caller: NodeId,
     /// The id that the caller assigned to the call.
-    pub(crate) number: u64,
+    pub(crate) call_id: u64,
 }
 
 impl BlockingCall {

@@ -50,15 +50,15 @@ impl Driver {
 
     /// Waits until the node has dispatched all earlier messages.
     pub(super) async fn barrier(self: &Arc<Self>) -> Result<(), Status> {
-        let number = self.call_ids.call();
+        let call_id = self.call_ids.call();
         let frame = MessageHeader {
-            number: number.get(),
+            call_id: call_id.get(),
             method: Some(MethodName::Descriptor(&FLUSH)),
             ..MessageHeader::default()
         }
         .encode_empty()?;
         let (channel, mut batch) = ReplyChannel::new(&FLUSH, 1, DEFAULT_REPLY_LIMIT);
-        let origin = Origin::Call(number, Request::new(&channel, 0, Instant::now(), None));
+        let origin = Origin::Call(call_id, Request::new(&channel, 0, Instant::now(), None));
         let needs_open = self.state.lock().send_barrier(frame, origin);
         self.open_if(needs_open);
         if self.info.messages.is_legacy {

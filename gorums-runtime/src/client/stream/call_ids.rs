@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::client::nested;
 use crate::util::Mutex;
-use crate::wire::{CallNumber, FROM_SERVER, StreamNumbers};
+use crate::wire::{CallId, FROM_SERVER, StreamNumbers};
 
 /// Allocator of one manager's call and stream ids. Clones share the counters.
 ///
@@ -36,29 +36,29 @@ impl CallIds {
 
     /// Allocates the id of a two-way call. Ids start at 1.
     #[inline]
-    pub(crate) fn call(&self) -> CallNumber {
-        let number = CallNumber::call(self.0.calls.fetch_add(1, Ordering::Relaxed));
+    pub(crate) fn call(&self) -> CallId {
+        let call_id = CallId::call(self.0.calls.fetch_add(1, Ordering::Relaxed));
         let is_nested = nested::record_call();
-        self.marked(if is_nested { number.nested() } else { number })
+        self.marked(if is_nested { call_id.nested() } else { call_id })
     }
 
     /// Allocates the id of a one-way call.
-    pub(crate) fn one_way(&self) -> CallNumber {
-        self.marked(CallNumber::one_way(
+    pub(crate) fn one_way(&self) -> CallId {
+        self.marked(CallId::one_way(
             self.0.one_way.fetch_add(1, Ordering::Relaxed),
         ))
     }
 
-    /// Returns the call number bit that marks these calls and their control messages.
+    /// Returns the call id bit that marks these calls and their control messages.
     pub(super) fn direction(&self) -> u64 {
         if self.0.from_server { FROM_SERVER } else { 0 }
     }
 
-    fn marked(&self, number: CallNumber) -> CallNumber {
+    fn marked(&self, call_id: CallId) -> CallId {
         if self.0.from_server {
-            number.reverse()
+            call_id.reverse()
         } else {
-            number
+            call_id
         }
     }
 

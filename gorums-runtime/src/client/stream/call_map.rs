@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use crate::wire::{CallNumber, HashCallNumber};
+use crate::wire::{CallId, HashCallId};
 
 /// The bounds on the number of slots. Both are powers of two.
 const MIN_SLOTS: usize = 8;
@@ -14,8 +14,8 @@ const MAX_SLOTS: usize = 1024;
 /// third of the instructions of a hash map, which holds the remaining values.
 #[derive(Debug)]
 pub(super) struct CallMap<T> {
-    slots: Vec<Option<(CallNumber, T)>>,
-    overflow: HashMap<CallNumber, T, HashCallNumber>,
+    slots: Vec<Option<(CallId, T)>>,
+    overflow: HashMap<CallId, T, HashCallId>,
 }
 
 impl<T> CallMap<T> {
@@ -26,74 +26,74 @@ impl<T> CallMap<T> {
         }
     }
 
-    /// Returns the index of the slot for `number`. It is out of bounds while there are no slots.
+    /// Returns the index of the slot for `call_id`. It is out of bounds while there are no slots.
     #[inline]
-    fn index(&self, number: CallNumber) -> usize {
-        number.get() as usize & self.slots.len().wrapping_sub(1)
+    fn index(&self, call_id: CallId) -> usize {
+        call_id.get() as usize & self.slots.len().wrapping_sub(1)
     }
 
-    /// Adds a value. The map must not contain `number`.
+    /// Adds a value. The map must not contain `call_id`.
     #[inline(always)]
-    pub(super) fn insert(&mut self, number: CallNumber, value: T) {
-        debug_assert!(!self.contains(number), "call ids are never reused");
-        let index = self.index(number);
+    pub(super) fn insert(&mut self, call_id: CallId, value: T) {
+        debug_assert!(!self.contains(call_id), "call ids are never reused");
+        let index = self.index(call_id);
         match self.slots.get_mut(index) {
-            Some(slot @ None) => _ = slot.get_or_insert((number, value)),
-            _ => self.insert_overflow(number, value),
+            Some(slot @ None) => _ = slot.get_or_insert((call_id, value)),
+            _ => self.insert_overflow(call_id, value),
         }
     }
 
     /// Adds a value whose slot is taken, and doubles the slots if that happens often.
     #[inline(never)]
-    fn insert_overflow(&mut self, number: CallNumber, value: T) {
-        self.overflow.insert(number, value);
+    fn insert_overflow(&mut self, call_id: CallId, value: T) {
+        self.overflow.insert(call_id, value);
         let slots = self.slots.len();
         if slots < MAX_SLOTS && self.overflow.len() > slots / 16 {
             let old = std::mem::replace(self, Self::new());
             self.slots.resize_with((2 * slots).max(MIN_SLOTS), || None);
-            for (number, value) in old.slots.into_iter().flatten().chain(old.overflow) {
-                let index = self.index(number);
-                if let Some((number, value)) = self.slots[index].replace((number, value)) {
-                    self.overflow.insert(number, value);
+            for (call_id, value) in old.slots.into_iter().flatten().chain(old.overflow) {
+                let index = self.index(call_id);
+                if let Some((call_id, value)) = self.slots[index].replace((call_id, value)) {
+                    self.overflow.insert(call_id, value);
                 }
             }
         }
     }
 
     #[inline]
-    pub(super) fn get(&self, number: CallNumber) -> Option<&T> {
-        match self.slots.get(self.index(number)) {
-            Some(Some((key, value))) if *key == number => Some(value),
-            _ => self.overflow.get(&number),
+    pub(super) fn get(&self, call_id: CallId) -> Option<&T> {
+        match self.slots.get(self.index(call_id)) {
+            Some(Some((key, value))) if *key == call_id => Some(value),
+            _ => self.overflow.get(&call_id),
         }
     }
 
     #[inline]
-    pub(super) fn get_mut(&mut self, number: CallNumber) -> Option<&mut T> {
-        let index = self.index(number);
+    pub(super) fn get_mut(&mut self, call_id: CallId) -> Option<&mut T> {
+        let index = self.index(call_id);
         match self.slots.get_mut(index) {
-            Some(Some((key, value))) if *key == number => Some(value),
-            _ => self.overflow.get_mut(&number),
+            Some(Some((key, value))) if *key == call_id => Some(value),
+            _ => self.overflow.get_mut(&call_id),
         }
     }
 
-    pub(super) fn contains(&self, number: CallNumber) -> bool {
-        self.get(number).is_some()
+    pub(super) fn contains(&self, call_id: CallId) -> bool {
+        self.get(call_id).is_some()
     }
 
     #[inline(always)]
-    pub(super) fn remove(&mut self, number: CallNumber) -> Option<T> {
-        let index = self.index(number);
+    pub(super) fn remove(&mut self, call_id: CallId) -> Option<T> {
+        let index = self.index(call_id);
         let slot = self.slots.get_mut(index)?;
-        match slot.take_if(|(key, _)| *key == number) {
+        match slot.take_if(|(key, _)| *key == call_id) {
             Some((_, value)) => Some(value),
-            None => self.remove_overflow(number),
+            None => self.remove_overflow(call_id),
         }
     }
 
     #[inline(never)]
-    fn remove_overflow(&mut self, number: CallNumber) -> Option<T> {
-        let value = self.overflow.remove(&number)?;
+    fn remove_overflow(&mut self, call_id: CallId) -> Option<T> {
+        let value = self.overflow.remove(&call_id)?;
         if self.overflow.is_empty() {
             // Frees the memory of a burst.
             self.overflow.shrink_to(MAX_SLOTS);
@@ -102,7 +102,7 @@ impl<T> CallMap<T> {
     }
 
     /// Removes and returns the entries whose values are `selected`.
-    pub(super) fn remove_if(&mut self, selected: impl Fn(&T) -> bool) -> Vec<(CallNumber, T)> {
+    pub(super) fn remove_if(&mut self, selected: impl Fn(&T) -> bool) -> Vec<(CallId, T)> {
         let slots = self.slots.iter_mut();
         let in_slots = slots.filter_map(|slot| slot.take_if(|(_, value)| selected(value)));
         let in_overflow = self.overflow.extract_if(|_, value| selected(value));
@@ -113,7 +113,7 @@ impl<T> CallMap<T> {
         removed
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (CallNumber, &T)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (CallId, &T)> {
         let slots = self.slots.iter().flatten().map(|(key, value)| (key, value));
         slots
             .chain(&self.overflow)
@@ -140,12 +140,12 @@ mod tests {
             // A stride that is a power of two makes the ids collide.
             let (stride, insertions) = (1 << rng.u64(..12), rng.u32(30..90));
             for step in 1..4000 {
-                let earlier = CallNumber::call(stride * (step - rng.u64(..step.min(200))));
+                let earlier = CallId::call(stride * (step - rng.u64(..step.min(200))));
                 match rng.u32(..100) {
                     choice if choice < insertions => {
-                        let number = CallNumber::call(stride * step);
-                        map.insert(number, step);
-                        model.insert(number, step);
+                        let call_id = CallId::call(stride * step);
+                        map.insert(call_id, step);
+                        model.insert(call_id, step);
                     }
                     99 if rng.u8(..8) == 0 => {
                         let divisor = rng.u64(1..4);
@@ -159,7 +159,7 @@ mod tests {
                 assert_eq!(map.get(earlier), model.get(&earlier), "seed {seed}");
                 assert_eq!(map.get_mut(earlier), model.get_mut(&earlier), "seed {seed}");
             }
-            let entries = map.iter().map(|(number, value)| (number, *value));
+            let entries = map.iter().map(|(call_id, value)| (call_id, *value));
             assert_eq!(BTreeMap::from_iter(entries), model, "seed {seed}");
             assert_eq!(map.values_mut().count(), model.len(), "seed {seed}");
             assert!(map.slots.len() <= MAX_SLOTS, "seed {seed}");
@@ -170,8 +170,8 @@ mod tests {
     fn consecutive_calls_need_no_overflow() {
         let mut map = CallMap::new();
         for index in 0..10_000 {
-            map.insert(CallNumber::call(index + 100), ());
-            map.remove(CallNumber::call(index));
+            map.insert(CallId::call(index + 100), ());
+            map.remove(CallId::call(index));
         }
         assert_eq!((map.slots.len(), map.overflow.len()), (128, 0));
     }

@@ -13,7 +13,7 @@ pub(super) struct BlockedNotice(Mutex<Option<Blocker>>);
 /// A call whose handler holds the stream's dispatch slot.
 #[derive(Clone, Debug)]
 pub(super) struct Blocker {
-    pub(super) number: u64,
+    pub(super) call_id: u64,
     /// The service and method name.
     pub(super) method: Box<str>,
     /// The node's per-stream handler limit, if the limit rather than this call blocks the stream.
@@ -26,10 +26,10 @@ impl BlockedNotice {
     /// Records a notice of the form `<call id> <method> [<handler limit>]`. Ignores malformed
     /// notices.
     pub(super) fn record(&self, value: &str, at: Instant) {
-        let Some((number, method)) = value.split_once(' ') else {
+        let Some((call_id, method)) = value.split_once(' ') else {
             return;
         };
-        let Ok(number) = number.parse() else {
+        let Ok(call_id) = call_id.parse() else {
             return;
         };
         let limited = method.rsplit_once(' ');
@@ -40,7 +40,7 @@ impl BlockedNotice {
             && method.bytes().all(|byte| byte.is_ascii_graphic());
         let method = if is_name { method } else { "a method" };
         *self.0.lock() = Some(Blocker {
-            number,
+            call_id,
             method: method.into(),
             limit,
             at,
@@ -59,7 +59,7 @@ mod tests {
 
     fn notice(held: &BlockedNotice, sent: Instant) -> Option<(u64, String, Option<u64>)> {
         let blocker = held.since(sent)?;
-        Some((blocker.number, blocker.method.into(), blocker.limit))
+        Some((blocker.call_id, blocker.method.into(), blocker.limit))
     }
 
     #[test]

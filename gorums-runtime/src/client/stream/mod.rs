@@ -42,7 +42,7 @@ use crate::client::node_state::NodeInfo;
 use crate::net::channel::Channels;
 use crate::rpc::{Deadline, has_node_id};
 use crate::util::debug_fields;
-use crate::wire::{CallNumber, Grant, GrpcFrame, StreamMessage};
+use crate::wire::{CallId, Grant, GrpcFrame, StreamMessage};
 
 /// The node stream to one node.
 ///
@@ -126,7 +126,7 @@ impl NodeStream {
     }
 
     /// Adds the ids of the calls awaiting a reply to `waiting`.
-    pub(crate) fn add_waiting(&self, waiting: &mut impl Extend<CallNumber>) {
+    pub(crate) fn add_waiting(&self, waiting: &mut impl Extend<CallId>) {
         waiting.extend(self.0.state.lock().waiting());
     }
 
@@ -209,19 +209,19 @@ impl NodeStream {
     }
 
     /// Removes a one-way message that has not been sent yet.
-    pub(crate) fn cancel_one_way(&self, number: CallNumber) {
+    pub(crate) fn cancel_one_way(&self, call_id: CallId) {
         for driver in self.drivers() {
-            driver.state.lock().cancel_one_way(number);
+            driver.state.lock().cancel_one_way(call_id);
         }
     }
 
     /// Returns the timeout error of a call sent at `sent`. It names the cause if the node reported
     /// head-of-line blocking.
-    pub(crate) fn deadline_status(&self, number: CallNumber, sent: Instant) -> Status {
+    pub(crate) fn deadline_status(&self, call_id: CallId, sent: Instant) -> Status {
         let Some(blocker) = self.0.blocked.since(sent) else {
             return Deadline::exceeded();
         };
-        let is_ahead = blocker.number != number.get();
+        let is_ahead = blocker.call_id != call_id.get();
         let exceeded = Deadline::exceeded();
         let late = exceeded.message();
         Status::deadline_exceeded(match blocker.limit {
@@ -244,7 +244,7 @@ impl NodeStream {
     /// `sent`. That is a self-deadlock, so the node must be this process.
     pub(crate) fn is_blocked_by(&self, handler: BlockingCall, sent: Instant) -> bool {
         let is_handler =
-            |blocker: Blocker| blocker.limit.is_none() && blocker.number == handler.number;
+            |blocker: Blocker| blocker.limit.is_none() && blocker.call_id == handler.call_id;
         handler.caller == self.0.info.id
             && self.is_to_itself()
             && self.0.blocked.since(sent).is_some_and(is_handler)
@@ -272,28 +272,23 @@ impl NodeStream {
 
     /// Turns a decided call into a straggler, unless the node has already answered.
     #[inline]
-    pub(crate) fn detach(
-        &self,
-        number: CallNumber,
-        deadline: Deadline,
-        decided_at: Option<Instant>,
-    ) {
+    pub(crate) fn detach(&self, call_id: CallId, deadline: Deadline, decided_at: Option<Instant>) {
         for driver in self.drivers() {
-            driver.detach(number, deadline, decided_at);
+            driver.detach(call_id, deadline, decided_at);
         }
     }
 
     /// Turns the probe of a decided call into a straggler.
-    pub(crate) fn detach_probe(&self, number: CallNumber, deadline: Deadline) {
+    pub(crate) fn detach_probe(&self, call_id: CallId, deadline: Deadline) {
         for driver in self.drivers() {
-            driver.state.lock().mark_probe(number);
-            driver.detach(number, deadline, None);
+            driver.state.lock().mark_probe(call_id);
+            driver.detach(call_id, deadline, None);
         }
     }
 
     /// Cancels a call at the node. Returns `true` if it was still unanswered.
-    pub(crate) fn cancel(&self, number: CallNumber) -> bool {
-        self.drivers().any(|driver| driver.cancel(number))
+    pub(crate) fn cancel(&self, call_id: CallId) -> bool {
+        self.drivers().any(|driver| driver.cancel(call_id))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use tonic::Code;
 
-use crate::wire::{CallNumber, StreamMessage};
+use crate::wire::{CallId, StreamMessage};
 
 /// h2 0.4 charges `256 - len` bytes for each buffered DATA frame shorter than 256 bytes, and closes
 /// the connection when the total is too high.
@@ -20,7 +20,7 @@ pub(super) struct Unacked {
     sent: Sent,
     read: Sent,
     /// An unanswered request, and the totals that its reply will acknowledge.
-    probe: Option<(CallNumber, Sent)>,
+    probe: Option<(CallId, Sent)>,
 }
 
 /// Running totals of one stream.
@@ -60,9 +60,9 @@ impl Unacked {
 
     /// Records an enqueued request, and makes it the probe if one is needed.
     #[inline]
-    pub(super) fn add_request(&mut self, number: CallNumber) {
+    pub(super) fn add_request(&mut self, call_id: CallId) {
         if self.probe.is_none() && self.sent != self.read {
-            self.probe = Some((number, self.sent));
+            self.probe = Some((call_id, self.sent));
         }
     }
 
@@ -81,9 +81,9 @@ impl Unacked {
 
     /// Records the end of a request. If it is the probe, its reply acknowledges earlier data.
     #[inline]
-    pub(super) fn end_request(&mut self, number: CallNumber, end: RequestEnd) {
+    pub(super) fn end_request(&mut self, call_id: CallId, end: RequestEnd) {
         if let Some((probe, sent)) = self.probe
-            && probe == number
+            && probe == call_id
         {
             self.probe = None;
             match end {
@@ -96,14 +96,14 @@ impl Unacked {
 
     /// Splits the accounting at a GOAWAY. `self` keeps the `unsent` messages for the next stream,
     /// and the result covers the draining stream.
-    pub(super) fn start_drain(&mut self, unsent: impl Iterator<Item = CallNumber>) -> Self {
+    pub(super) fn start_drain(&mut self, unsent: impl Iterator<Item = CallId>) -> Self {
         let mut draining = std::mem::take(self);
-        for number in unsent {
-            if number.one_way_index().is_some() {
+        for call_id in unsent {
+            if call_id.one_way_index().is_some() {
                 self.add_one_way();
             }
             // Its reply will not acknowledge anything on the draining stream.
-            draining.end_request(number, RequestEnd::Forgotten);
+            draining.end_request(call_id, RequestEnd::Forgotten);
         }
         draining.sent.one_way = draining.sent.one_way.saturating_sub(self.sent.one_way);
         draining

@@ -19,9 +19,7 @@ use crate::rpc::status::{sendable, shortened};
 use crate::rpc::{AnyMessage, Deadline, MessageSize, MethodDescriptor};
 use crate::server::limits::QuotaGuard;
 use crate::util::{ByteBudget, Mutex, Reservation, catch_panic, debug_fields, delayable};
-use crate::wire::{
-    CallNumber, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyTo, RpcStatus,
-};
+use crate::wire::{CallId, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyTo, RpcStatus};
 
 /// The sender for the replies of a method that `returns (stream ...)`.
 ///
@@ -232,7 +230,7 @@ impl Drop for ReplyStream {
 /// Encoder for the replies and errors of one node stream call.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReplyEncoder {
-    pub(crate) number: u64,
+    pub(crate) call_id: u64,
     /// The caller's deadline, without the handler timeout.
     pub(crate) deadline: Deadline,
     pub(crate) method: &'static MethodDescriptor,
@@ -245,11 +243,11 @@ impl ReplyEncoder {
     /// Returns the details that the queue needs to drop this call's replies.
     #[inline]
     pub(crate) fn reply_to(&self) -> ReplyTo {
-        let number = CallNumber::received(self.number);
+        let call_id = CallId::received(self.call_id);
         // The client reports the failure of a one-way call whenever it arrives.
-        let is_two_way = || number.and_then(CallNumber::one_way_index).is_none();
+        let is_two_way = || call_id.and_then(CallId::one_way_index).is_none();
         ReplyTo {
-            number,
+            call_id,
             deadline: self.deadline.instant().filter(|_| is_two_way()),
             is_streamed: self.method.streams_replies(),
         }
@@ -307,7 +305,7 @@ impl ReplyEncoder {
 
     fn head(self) -> MessageHeader<'static> {
         MessageHeader {
-            number: self.number,
+            call_id: self.call_id,
             method: Some(MethodName::Descriptor(self.method)),
             ..MessageHeader::default()
         }
@@ -316,12 +314,12 @@ impl ReplyEncoder {
 
 /// Encodes an error reply for a request that has no handler.
 pub(crate) fn failure(
-    number: u64,
+    call_id: u64,
     method: MethodName<'_>,
     status: &Status,
 ) -> Result<GrpcFrame, Status> {
     let head = MessageHeader {
-        number,
+        call_id,
         method: Some(method),
         status: Some(&RpcStatus::from_status(status)),
         ..MessageHeader::default()

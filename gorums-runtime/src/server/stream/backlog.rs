@@ -19,7 +19,7 @@ const MAX_RETAINED_REQUESTS: usize = 1024;
 /// A request without its payload.
 #[derive(Debug)]
 pub(super) struct Request {
-    pub(super) number: u64,
+    pub(super) call_id: u64,
     /// Index into the method table.
     pub(super) method: usize,
     pub(super) entries: RawMetadata,
@@ -51,8 +51,8 @@ pub(super) struct Backlog {
     nested: usize,
     /// The number of requests popped since the last purge.
     taken: usize,
-    /// Maps a cancelled call number to the tail position at the time of cancellation. `pop` skips earlier requests with
-    /// that number. An eager search would let a client burn CPU cheaply by cancelling unknown numbers.
+    /// Maps a cancelled call id to the tail position at the time of cancellation. `pop` skips earlier requests with
+    /// that id. An eager search would let a client burn CPU cheaply by cancelling unknown ids.
     cancelled: HashMap<u64, usize>,
 }
 
@@ -169,14 +169,14 @@ impl Backlog {
         None
     }
 
-    /// Cancels all queued requests with this number.
-    pub(super) fn cancel(&mut self, number: u64) {
+    /// Cancels all queued requests with this id.
+    pub(super) fn cancel(&mut self, call_id: u64) {
         if self.queued.is_empty() {
             return;
         }
         let next = self.taken + self.queued.len();
-        self.cancelled.insert(number, next);
-        // Bounds the memory used by cancellations of unknown numbers.
+        self.cancelled.insert(call_id, next);
+        // Bounds the memory used by cancellations of unknown ids.
         if self.cancelled.len() > self.queued.len() {
             self.purge();
         }
@@ -215,9 +215,9 @@ impl Backlog {
         if self.cancelled.is_empty() {
             return false;
         }
-        let number = &queued.request.number;
+        let call_id = &queued.request.call_id;
         self.cancelled
-            .get(number)
+            .get(call_id)
             .is_some_and(|&next| position < next)
     }
 }
@@ -229,9 +229,9 @@ mod tests {
     use super::*;
     use crate::util::ByteBudget;
 
-    fn request(number: u64) -> QueuedRequest {
+    fn request(call_id: u64) -> QueuedRequest {
         let request = Request {
-            number,
+            call_id,
             method: 0,
             entries: RawMetadata::default(),
             deadline: Deadline::none(),
@@ -241,35 +241,35 @@ mod tests {
         QueuedRequest::new(request, Payload::whole(&payload), WaitTimer::default())
     }
 
-    fn backlog(numbers: impl IntoIterator<Item = u64>) -> Backlog {
+    fn backlog(call_ids: impl IntoIterator<Item = u64>) -> Backlog {
         let mut backlog = Backlog::default();
-        for number in numbers {
-            backlog.push(request(number));
+        for call_id in call_ids {
+            backlog.push(request(call_id));
         }
         backlog
     }
 
-    /// Removes all requests and returns their numbers.
-    fn numbers(backlog: &mut Backlog) -> Vec<u64> {
-        let next = || backlog.pop().map(|queued| queued.request.number);
-        let numbers = std::iter::from_fn(next).collect();
+    /// Removes all requests and returns their call ids.
+    fn call_ids(backlog: &mut Backlog) -> Vec<u64> {
+        let next = || backlog.pop().map(|queued| queued.request.call_id);
+        let call_ids = std::iter::from_fn(next).collect();
         assert_eq!(
             (backlog.reservation.bytes(), backlog.cancelled.len()),
             (0, 0)
         );
-        numbers
+        call_ids
     }
 
     #[test]
-    fn cancel_drops_only_earlier_requests_with_that_number() {
+    fn cancel_drops_only_earlier_requests_with_that_call_id() {
         let mut backlog = backlog([1, 2, 1, 3, 2, 1]);
-        assert_eq!(backlog.pop().map(|queued| queued.request.number), Some(1));
+        assert_eq!(backlog.pop().map(|queued| queued.request.call_id), Some(1));
         backlog.cancel(1);
         backlog.cancel(4);
-        for number in [4, 1] {
-            backlog.push(request(number));
+        for call_id in [4, 1] {
+            backlog.push(request(call_id));
         }
-        assert_eq!(numbers(&mut backlog), [2, 3, 2, 4, 1]);
+        assert_eq!(call_ids(&mut backlog), [2, 3, 2, 4, 1]);
     }
 
     #[test]
@@ -277,11 +277,11 @@ mod tests {
         let mut backlog = backlog(0..10);
         backlog.limits = StreamLimits::new().backlog(10, usize::MAX);
         assert!(!backlog.ensure_capacity());
-        for number in (0..10).step_by(2) {
-            backlog.cancel(number);
+        for call_id in (0..10).step_by(2) {
+            backlog.cancel(call_id);
         }
         assert!(backlog.ensure_capacity());
-        assert_eq!(numbers(&mut backlog), [1, 3, 5, 7, 9]);
+        assert_eq!(call_ids(&mut backlog), [1, 3, 5, 7, 9]);
     }
 
     #[test]
@@ -290,16 +290,16 @@ mod tests {
         let peer = Arc::new(ByteBudget::new(3 * size, 1));
         let backlog = || Backlog::new(StreamLimits::new(), Reservation::new(&peer, 0));
         let [mut first, mut second] = [backlog(), backlog()];
-        for number in 0..3 {
+        for call_id in 0..3 {
             assert!(first.ensure_capacity());
-            first.push(request(number));
+            first.push(request(call_id));
         }
         assert!(!first.ensure_capacity());
         assert!(second.ensure_capacity());
         second.push(request(0));
         assert!(!second.ensure_capacity());
         first.cancel(1);
-        assert_eq!(numbers(&mut first), [0, 2]);
+        assert_eq!(call_ids(&mut first), [0, 2]);
         assert!(second.ensure_capacity());
         drop(second);
         assert_eq!(peer.bytes(), 0);
@@ -308,32 +308,32 @@ mod tests {
     #[test]
     fn unknown_cancellations_use_bounded_memory() {
         let mut backlog = backlog(0..10);
-        for number in 100..1000 {
-            backlog.cancel(number);
+        for call_id in 100..1000 {
+            backlog.cancel(call_id);
             assert!(backlog.cancelled.len() <= 10);
         }
-        assert_eq!(numbers(&mut backlog), (0..10).collect::<Vec<_>>());
+        assert_eq!(call_ids(&mut backlog), (0..10).collect::<Vec<_>>());
     }
 
     #[test]
     fn unknown_cancellations_do_not_scan_the_backlog() {
         let mut backlog = backlog(0..16_000);
         let mut scans = 0;
-        for number in 0..48_000 {
-            backlog.cancel(1 << 32 | number);
+        for call_id in 0..48_000 {
+            backlog.cancel(1 << 32 | call_id);
             scans += usize::from(backlog.cancelled.is_empty());
         }
         assert_eq!(scans, 2);
-        assert_eq!(numbers(&mut backlog).len(), 16_000);
+        assert_eq!(call_ids(&mut backlog).len(), 16_000);
     }
 
     #[test]
     fn drained_backlog_shrinks() {
         let mut backlog = backlog(0..10_000);
-        for number in 20_000..30_000 {
-            backlog.cancel(number);
+        for call_id in 20_000..30_000 {
+            backlog.cancel(call_id);
         }
-        assert_eq!(numbers(&mut backlog).len(), 10_000);
+        assert_eq!(call_ids(&mut backlog).len(), 10_000);
         assert!(backlog.queued.capacity() < 2 * MAX_RETAINED_REQUESTS);
         assert!(backlog.cancelled.capacity() < 4 * MAX_RETAINED_REQUESTS);
     }

@@ -6,7 +6,7 @@ use tonic::Status;
 use super::backlog::Request;
 use super::dispatch::Methods;
 use crate::server::overload::{OverloadRule, Turn, Waiter};
-use crate::wire::CallNumber;
+use crate::wire::CallId;
 
 /// The overload state of one backlog. It reads the clock only for queued requests that have a deadline.
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl BacklogOverload {
 /// Returns the timing of `request`, or `None` if it must not be skipped.
 fn waiter(request: &Request) -> Option<Waiter> {
     let deadline = request.deadline.instant()?;
-    let one_way = CallNumber::received(request.number).and_then(CallNumber::one_way_index);
+    let one_way = CallId::received(request.call_id).and_then(CallId::one_way_index);
     if one_way.is_some() || request.method == Methods::UNKNOWN {
         return None;
     }

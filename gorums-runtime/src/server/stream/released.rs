@@ -35,7 +35,7 @@ struct State {
     awaited: usize,
 }
 
-/// A call number and a unique sequence number. The client chooses call numbers, so they may repeat.
+/// A call id and a unique sequence number. The client chooses call ids, so they may repeat.
 type HandlerId = (u64, u64);
 
 /// Guard that counts a released handler as running.
@@ -52,10 +52,10 @@ impl ReleasedHandlers {
         self.0.running.load(Ordering::Acquire)
     }
 
-    /// Adds the handler of the call with this number.
-    pub(super) fn add(&self, number: u64, context: Context) -> ReleasedHandler {
+    /// Adds the handler of the call with this id.
+    pub(super) fn add(&self, call_id: u64, context: Context) -> ReleasedHandler {
         let mut state = self.0.state.lock();
-        let id = (number, state.next);
+        let id = (call_id, state.next);
         state.next += 1;
         state.contexts.insert(id, context);
         self.0.running.fetch_add(1, Ordering::Release);
@@ -66,13 +66,13 @@ impl ReleasedHandlers {
         }
     }
 
-    /// Cancels the handlers of all calls with this number, and forgets them, so that repeated cancellations cost
+    /// Cancels the handlers of all calls with this id, and forgets them, so that repeated cancellations cost
     /// nothing.
-    pub(super) fn cancel(&self, number: u64) {
+    pub(super) fn cancel(&self, call_id: u64) {
         let mut state = self.0.state.lock();
         let ids: Vec<HandlerId> = state
             .contexts
-            .range((number, 0)..=(number, u64::MAX))
+            .range((call_id, 0)..=(call_id, u64::MAX))
             .map(|(id, _)| *id)
             .collect();
         let contexts = ids.iter().filter_map(|id| state.contexts.remove(id));
@@ -183,10 +183,10 @@ mod tests {
         }
     }
 
-    fn add(handlers: &ReleasedHandlers, number: u64) -> ReleasedHandler {
+    fn add(handlers: &ReleasedHandlers, call_id: u64) -> ReleasedHandler {
         let request = Request::new(());
         let (context, ()) = Context::of(&UNKNOWN, request, None, None, &HandlerMeter::default());
-        handlers.add(number, context)
+        handlers.add(call_id, context)
     }
 
     #[test]
@@ -194,7 +194,7 @@ mod tests {
         let (handlers, woken) = (ReleasedHandlers::default(), Arc::<Woken>::default());
         let waker = Waker::from(Arc::clone(&woken));
         let cx = task::Context::from_waker(&waker);
-        let [first, second, third, _fourth] = [1, 2, 3, 4].map(|number| add(&handlers, number));
+        let [first, second, third, _fourth] = [1, 2, 3, 4].map(|call_id| add(&handlers, call_id));
         assert!(handlers.poll_fewer(0, &cx).is_pending());
         first.end(Ok(()));
         assert_eq!((handlers.len(), woken.count()), (3, 0));

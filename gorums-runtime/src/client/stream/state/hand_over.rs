@@ -36,16 +36,16 @@ impl StreamState {
     pub(in crate::client::stream) fn take_unsent(&mut self, next: StreamNumber) -> Vec<Unsent> {
         let times: HashMap<_, _> = self.stragglers.times().collect();
         let mut unsent = Vec::new();
-        for (frame, number, notifier) in self.queue.take_unsent(next) {
+        for (frame, call_id, notifier) in self.queue.take_unsent(next) {
             let mut kind = Kind::Queued;
-            let origin = match (notifier, self.requests.remove(number)) {
-                (Some(notifier), _) => Origin::OneWay(number, notifier),
+            let origin = match (notifier, self.requests.remove(call_id)) {
+                (Some(notifier), _) => Origin::OneWay(call_id, notifier),
                 (None, Some(request)) => {
-                    if let Some(&(deadline, decided_at)) = times.get(&number) {
+                    if let Some(&(deadline, decided_at)) = times.get(&call_id) {
                         self.stragglers.end(&self.requests);
                         kind = Kind::Straggler(deadline, decided_at);
                     }
-                    Origin::Call(number, request)
+                    Origin::Call(call_id, request)
                 }
                 (None, None) => continue,
             };
@@ -76,12 +76,12 @@ impl StreamState {
         if let Kind::Parked = kind {
             return (self.park(frame, origin), TimerChange::Same);
         }
-        let number = origin.number();
+        let call_id = origin.call_id();
         let needs_open = self.send(&frame, origin);
         self.queue.wake();
         match kind {
             Kind::Straggler(deadline, decided_at) => {
-                (needs_open, self.detach(number, deadline, decided_at))
+                (needs_open, self.detach(call_id, deadline, decided_at))
             }
             _ => (needs_open, TimerChange::Same),
         }

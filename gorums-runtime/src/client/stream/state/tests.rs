@@ -27,9 +27,9 @@ fn state(stragglers: usize) -> StreamState {
     )
 }
 
-fn frame(number: CallNumber, payload: usize) -> GrpcFrame {
+fn frame(call_id: CallId, payload: usize) -> GrpcFrame {
     let head = MessageHeader {
-        number: number.get(),
+        call_id: call_id.get(),
         method: Some(MethodName::Descriptor(&READ)),
         ..MessageHeader::default()
     };
@@ -37,8 +37,8 @@ fn frame(number: CallNumber, payload: usize) -> GrpcFrame {
     head.encode(&payload).expect("it is small")
 }
 
-fn number(index: u64) -> CallNumber {
-    CallNumber::call(index)
+fn call_id(index: u64) -> CallId {
+    CallId::call(index)
 }
 
 fn now() -> Instant {
@@ -58,7 +58,7 @@ fn arrival() -> Arrival {
 
 /// A call that waits for the answer of one node.
 struct Call {
-    number: CallNumber,
+    call_id: CallId,
     channel: Arc<ReplyChannel>,
     batch: EventBatch,
 }
@@ -67,7 +67,7 @@ impl Call {
     fn new(index: u64, method: &'static MethodDescriptor) -> Self {
         let (channel, batch) = ReplyChannel::new(method, 1, DEFAULT_REPLY_LIMIT);
         Self {
-            number: number(index),
+            call_id: call_id(index),
             channel,
             batch,
         }
@@ -75,7 +75,7 @@ impl Call {
 
     fn origin(&self) -> Origin {
         let request = Request::new(&self.channel, 0, now(), None);
-        Origin::Call(self.number, request)
+        Origin::Call(self.call_id, request)
     }
 
     /// Takes the received events as strings: "reply", "end" or an error code.
@@ -98,29 +98,33 @@ fn sent(state: &mut StreamState) -> Vec<i64> {
     let mut all = Vec::new();
     // The queue may yield once to batch more messages.
     while (0..2).any(|_| state.poll_take(stream, &mut batch, &mut cx) == Poll::Ready(true)) {
-        all.extend(numbers(batch.send()));
+        all.extend(call_ids(batch.send()));
     }
     all
 }
 
-fn numbers(bytes: Bytes) -> Vec<i64> {
+fn call_ids(bytes: Bytes) -> Vec<i64> {
     let mut deframer = Deframer::new(usize::MAX);
     deframer.push(bytes);
-    let mut numbers = Vec::new();
+    let mut call_ids = Vec::new();
     while let Ok(Some(raw)) = deframer.next()
         && let Received::Message(message) = raw.decode()
     {
-        let number = message.number() as i64;
-        numbers.push(if message.has(CANCEL) { -number } else { number });
+        let call_id = message.call_id() as i64;
+        call_ids.push(if message.has(CANCEL) {
+            -call_id
+        } else {
+            call_id
+        });
     }
-    numbers
+    call_ids
 }
 
 /// Answers a request: with a reply, the last of a stream, or a failure.
-fn answer(state: &mut StreamState, number: CallNumber, method: &[u8], kind: &str) -> &'static str {
+fn answer(state: &mut StreamState, call_id: CallId, method: &[u8], kind: &str) -> &'static str {
     let status = RpcStatus::from_status(&Status::aborted("no"));
     let head = MessageHeader {
-        number: number.get(),
+        call_id: call_id.get(),
         method: Some(MethodName::Received(method)),
         status: (kind == "fail").then_some(&status),
         entry: (kind == "end").then_some((END, b"")),
@@ -141,8 +145,8 @@ fn answer(state: &mut StreamState, number: CallNumber, method: &[u8], kind: &str
     }
 }
 
-fn reply(state: &mut StreamState, number: CallNumber) -> &'static str {
-    answer(state, number, b"proto.Storage.Read", "reply")
+fn reply(state: &mut StreamState, call_id: CallId) -> &'static str {
+    answer(state, call_id, b"proto.Storage.Read", "reply")
 }
 
 #[test]
@@ -150,12 +154,12 @@ fn a_request_is_answered_once() {
     let mut state = state(10);
     let mut call = Call::new(0, &READ);
     assert!(state.has_capacity(1));
-    assert!(state.send(&frame(call.number, 1), call.origin()).0);
+    assert!(state.send(&frame(call.call_id, 1), call.origin()).0);
     assert_eq!(state.waiting().count(), 1);
     assert_eq!(sent(&mut state), [1]);
-    assert_eq!(reply(&mut state, number(1)), "unexpected");
-    assert_eq!(reply(&mut state, call.number), "delivered");
-    assert_eq!(reply(&mut state, call.number), "unexpected");
+    assert_eq!(reply(&mut state, call_id(1)), "unexpected");
+    assert_eq!(reply(&mut state, call.call_id), "delivered");
+    assert_eq!(reply(&mut state, call.call_id), "unexpected");
     assert_eq!(call.events(), ["reply"]);
     assert_eq!(state.waiting().count(), 0);
 }
@@ -165,8 +169,8 @@ fn a_reply_of_another_method_fails_the_call() {
     let mut state = state(10);
     for (index, method) in (0..).zip(["proto.Storage.Write", "proto.Storage", "x", ""]) {
         let mut call = Call::new(index, &READ);
-        let _ = state.send(&frame(call.number, 1), call.origin());
-        answer(&mut state, call.number, method.as_bytes(), "reply");
+        let _ = state.send(&frame(call.call_id, 1), call.origin());
+        answer(&mut state, call.call_id, method.as_bytes(), "reply");
         assert_eq!(call.events(), ["Internal"], "{method}");
     }
 }
@@ -176,16 +180,16 @@ fn a_node_that_streams_replies_ends_once() {
     let mut state = state(10);
     let mut calls = [0, 1].map(|index| Call::new(index, &WATCH));
     for call in &calls {
-        let _ = state.send(&frame(call.number, 1), call.origin());
+        let _ = state.send(&frame(call.call_id, 1), call.origin());
     }
     let ends = ["end", "fail"];
     let method = b"proto.Storage.Watch";
     for (call, end) in calls.iter().zip(ends) {
         for kind in ["reply", "reply", end] {
-            assert_eq!(answer(&mut state, call.number, method, kind), "delivered");
+            assert_eq!(answer(&mut state, call.call_id, method, kind), "delivered");
         }
         assert_eq!(
-            answer(&mut state, call.number, method, "reply"),
+            answer(&mut state, call.call_id, method, "reply"),
             "unexpected"
         );
     }
@@ -201,14 +205,14 @@ fn a_call_that_leaves_too_many_replies_unread_fails_on_that_node() {
     };
     let (channel, batch) = ReplyChannel::new(&WATCH, 1, limit);
     let mut call = Call {
-        number: number(0),
+        call_id: call_id(0),
         channel,
         batch,
     };
     let mut state = state(10);
-    let _ = state.send(&frame(call.number, 1), call.origin());
+    let _ = state.send(&frame(call.call_id, 1), call.origin());
     let method = b"proto.Storage.Watch";
-    let mut reply = || answer(&mut state, number(0), method, "reply");
+    let mut reply = || answer(&mut state, call_id(0), method, "reply");
     assert_eq!([reply(), reply(), reply()], ["delivered"; 3]);
     assert_eq!(reply(), "unexpected");
     assert_eq!(call.events(), ["reply", "reply", "ResourceExhausted"]);
@@ -220,10 +224,10 @@ fn a_call_that_leaves_too_many_replies_unread_fails_on_that_node() {
 fn parked_messages_stay_in_order_after_a_cancellation() {
     let mut state = state(10);
     let calls: Vec<_> = (0..5).map(|index| Call::new(index, &READ)).collect();
-    let _ = state.send(&frame(calls[0].number, 900), calls[0].origin());
+    let _ = state.send(&frame(calls[0].call_id, 900), calls[0].origin());
     assert!(!state.has_capacity(500));
     let mut stand = |call: &Call, payload| {
-        let message = frame(call.number, payload);
+        let message = frame(call.call_id, payload);
         let _ = state.park(message, call.origin());
     };
     stand(&calls[1], 500);
@@ -231,7 +235,7 @@ fn parked_messages_stay_in_order_after_a_cancellation() {
     stand(&calls[3], 100);
     // It would fit, but must not overtake the parked messages.
     assert!(!state.has_capacity(1));
-    assert!(state.cancel(calls[2].number).is_some());
+    assert!(state.cancel(calls[2].call_id).is_some());
     assert_eq!(sent(&mut state), [1, 2, 4]);
     assert!(state.has_capacity(1));
 }
@@ -241,17 +245,17 @@ fn goaway_moves_only_unsent_requests_to_the_next_stream() {
     let mut state = state(10);
     let mut calls: Vec<_> = (0..4).map(|index| Call::new(index, &READ)).collect();
     for call in &calls[..2] {
-        let _ = state.send(&frame(call.number, 10), call.origin());
+        let _ = state.send(&frame(call.call_id, 10), call.origin());
     }
     assert_eq!(sent(&mut state), [1, 2]);
-    let _ = state.send(&frame(calls[2].number, 10), calls[2].origin());
+    let _ = state.send(&frame(calls[2].call_id, 10), calls[2].origin());
     let (first, second) = (StreamNumber::FIRST, StreamNumber::FIRST.next());
     assert_eq!(state.start_drain(first, second), NeedsOpen(true));
     assert_eq!(state.start_drain(first, second.next()), NeedsOpen(false));
-    let needs_open = state.send(&frame(calls[3].number, 10), calls[3].origin());
+    let needs_open = state.send(&frame(calls[3].call_id, 10), calls[3].origin());
     assert_eq!(needs_open, NeedsOpen(false));
     assert_eq!(sent(&mut state), [3, 4]);
-    assert_eq!(reply(&mut state, calls[0].number), "delivered");
+    assert_eq!(reply(&mut state, calls[0].call_id), "delivered");
     assert!(state.has_draining());
     let broken = state.fail_stream(first, second.next());
     assert_eq!(
@@ -264,7 +268,7 @@ fn goaway_moves_only_unsent_requests_to_the_next_stream() {
     }
     assert_eq!(calls[1].events(), ["Unavailable"]);
     for call in &calls[2..] {
-        assert_eq!(reply(&mut state, call.number), "delivered");
+        assert_eq!(reply(&mut state, call.call_id), "delivered");
     }
 }
 
@@ -274,29 +278,29 @@ fn cancellations_go_to_the_stream_of_their_request() {
     state.open(true);
     let calls = [0, 1, 2].map(|index| Call::new(index, &READ));
     for call in &calls[..2] {
-        let _ = state.send(&frame(call.number, 10), call.origin());
+        let _ = state.send(&frame(call.call_id, 10), call.origin());
     }
     assert_eq!(sent(&mut state), [1, 2]);
     // Both are still queued when the GOAWAY arrives.
-    state.cancel(calls[0].number);
-    let _ = state.send(&frame(calls[2].number, 10), calls[2].origin());
+    state.cancel(calls[0].call_id);
+    let _ = state.send(&frame(calls[2].call_id, 10), calls[2].origin());
     let first = StreamNumber::FIRST;
     assert_eq!(state.start_drain(first, first.next()), NeedsOpen(true));
-    state.cancel(calls[1].number);
+    state.cancel(calls[1].call_id);
     state.open(true);
     assert_eq!(sent(&mut state), [3]);
     let (mut batch, mut cx) = (Batch::default(), Context::from_waker(Waker::noop()));
     assert!(state.poll_take(first, &mut batch, &mut cx).is_ready());
-    // The message with the number 0 marks the last request.
-    assert_eq!(numbers(batch.send()), [-1, 0, -2]);
+    // The message with the id 0 marks the last request.
+    assert_eq!(call_ids(batch.send()), [-1, 0, -2]);
 }
 
 /// Enqueues `count` one-way messages.
 fn send_one_way(state: &mut StreamState, count: u64) {
     for index in 0..count {
-        let number = CallNumber::one_way(index);
+        let call_id = CallId::one_way(index);
         let (notifier, _) = SendNotifier::new();
-        let _ = state.send(&frame(number, 10), Origin::OneWay(number, notifier));
+        let _ = state.send(&frame(call_id, 10), Origin::OneWay(call_id, notifier));
     }
 }
 
@@ -309,10 +313,10 @@ fn one_way_losses_are_counted_per_stream() {
     send_one_way(&mut state, 2);
     // Its answer comes on the second stream.
     let mut call = Call::new(0, &READ);
-    let _ = state.send(&frame(call.number, 10), call.origin());
+    let _ = state.send(&frame(call.call_id, 10), call.origin());
     assert_eq!(state.start_drain(first, second), NeedsOpen(true));
     assert_eq!(sent(&mut state).len(), 3);
-    assert_eq!(reply(&mut state, call.number), "delivered");
+    assert_eq!(reply(&mut state, call.call_id), "delivered");
     assert_eq!(call.events(), ["reply"]);
     assert_eq!(state.fail_stream(first, second.next()).one_way, 3);
     assert_eq!(state.fail_stream(second, second.next()).one_way, 2);
@@ -333,11 +337,11 @@ fn completed_drain_confirms_one_way_messages() {
 fn broken_stream_fails_its_requests_but_not_parked_ones() {
     let mut state = state(10);
     let mut calls: Vec<_> = (0..4).map(|index| Call::new(index, &READ)).collect();
-    let _ = state.send(&frame(calls[0].number, 500), calls[0].origin());
+    let _ = state.send(&frame(calls[0].call_id, 500), calls[0].origin());
     assert_eq!(sent(&mut state), [1]);
-    let _ = state.send(&frame(calls[1].number, 900), calls[1].origin());
-    let _ = state.detach(calls[0].number, Deadline::none(), None);
-    let waits = frame(calls[2].number, 500);
+    let _ = state.send(&frame(calls[1].call_id, 900), calls[1].origin());
+    let _ = state.detach(calls[0].call_id, Deadline::none(), None);
+    let waits = frame(calls[2].call_id, 500);
     let _ = state.park(waits, calls[2].origin());
     let broken = state.fail_stream(StreamNumber::FIRST, StreamNumber::FIRST.next());
     assert_eq!(broken.needs_open, NeedsOpen(true));
@@ -348,8 +352,8 @@ fn broken_stream_fails_its_requests_but_not_parked_ones() {
     assert_eq!(calls[0].events(), [] as [&str; 0]);
     assert_eq!(calls[1].events(), ["Unavailable"]);
     assert_eq!(sent(&mut state), [3]);
-    assert_eq!(reply(&mut state, calls[1].number), "unexpected");
-    assert_eq!(reply(&mut state, calls[2].number), "delivered");
+    assert_eq!(reply(&mut state, calls[1].call_id), "unexpected");
+    assert_eq!(reply(&mut state, calls[2].call_id), "delivered");
     assert_eq!(calls[2].events(), ["reply"]);
 }
 
@@ -358,15 +362,15 @@ fn cancel_dequeues_the_request_and_notifies_extended_nodes() {
     for is_extended in [true, false] {
         let mut state = state(10);
         let calls: Vec<_> = (0..4).map(|index| Call::new(index, &READ)).collect();
-        let _ = state.send(&frame(calls[0].number, 1), calls[0].origin());
+        let _ = state.send(&frame(calls[0].call_id, 1), calls[0].origin());
         assert_eq!(sent(&mut state), [1]);
-        let _ = state.send(&frame(calls[1].number, 1), calls[1].origin());
-        let _ = state.send(&frame(calls[2].number, 1), calls[2].origin());
+        let _ = state.send(&frame(calls[1].call_id, 1), calls[1].origin());
+        let _ = state.send(&frame(calls[2].call_id, 1), calls[2].origin());
         for call in &calls[..2] {
-            assert!(state.cancel(call.number).is_some());
+            assert!(state.cancel(call.call_id).is_some());
         }
         state.open(is_extended);
-        assert!(state.cancel(calls[3].number).is_none());
+        assert!(state.cancel(calls[3].call_id).is_none());
         let told: &[i64] = if is_extended { &[-1, -2, -4, 3] } else { &[3] };
         assert_eq!(sent(&mut state), told);
     }
@@ -379,25 +383,28 @@ fn stragglers_are_bounded_by_limit_and_deadline() {
     let calls: Vec<_> = (0..3).map(|index| Call::new(index, &READ)).collect();
     let begin = now();
     for call in &calls {
-        let _ = state.send(&frame(call.number, 1), call.origin());
+        let _ = state.send(&frame(call.call_id, 1), call.origin());
     }
     assert_eq!(sent(&mut state), [1, 2, 3]);
     let at = |seconds| Deadline::at(begin + Duration::from_secs(seconds));
-    assert_eq!(state.detach(calls[0].number, at(5), None), TimerChange::New);
     assert_eq!(
-        state.detach(calls[1].number, at(4), None),
+        state.detach(calls[0].call_id, at(5), None),
+        TimerChange::New
+    );
+    assert_eq!(
+        state.detach(calls[1].call_id, at(4), None),
         TimerChange::Earlier
     );
     assert_eq!(
-        state.detach(calls[2].number, at(6), None),
+        state.detach(calls[2].call_id, at(6), None),
         TimerChange::Same
     );
     assert_eq!(sent(&mut state), [-1]);
-    assert_eq!(reply(&mut state, calls[0].number), "unexpected");
+    assert_eq!(reply(&mut state, calls[0].call_id), "unexpected");
     assert_eq!(state.expire(begin + Duration::from_secs(4)).len(), 1);
     assert_eq!(state.stragglers().timer, at(6).instant());
     assert_eq!(sent(&mut state), [-2]);
-    assert_eq!(reply(&mut state, calls[2].number), "late");
+    assert_eq!(reply(&mut state, calls[2].call_id), "late");
     assert_eq!((state.late(), state.waiting().count()), (1, 0));
     assert!(state.expire(begin + Duration::from_secs(9)).is_empty());
     assert_eq!(state.stragglers().timer, None);
@@ -411,19 +418,19 @@ fn small_frames_are_padded_when_many_are_unacknowledged() {
     let mut sent = |state: &mut StreamState, index| {
         let mut batch = Batch::default();
         let call = Call::new(index, &READ);
-        let _ = state.send(&frame(call.number, 1), call.origin());
+        let _ = state.send(&frame(call.call_id, 1), call.origin());
         assert!(state.poll_take(stream, &mut batch, &mut cx).is_ready());
         let bytes = batch.send();
-        assert_eq!(numbers(bytes.clone()), [call.number.get() as i64]);
+        assert_eq!(call_ids(bytes.clone()), [call.call_id.get() as i64]);
         bytes.len()
     };
     let small = (0..).take_while(|index| sent(&mut state, *index) < SMALL_FRAME_BYTES);
     let small = small.count() as u64;
     assert!((500..1000).contains(&small), "{small}");
     // The answer to a request shows that the node has read what was sent before it.
-    assert_eq!(reply(&mut state, number(1)), "delivered");
+    assert_eq!(reply(&mut state, call_id(1)), "delivered");
     sent(&mut state, small + 1);
-    assert_eq!(reply(&mut state, number(small + 1)), "delivered");
+    assert_eq!(reply(&mut state, call_id(small + 1)), "delivered");
     assert!((small + 2..2 * small).all(|index| sent(&mut state, index) < SMALL_FRAME_BYTES));
 }
 
@@ -437,7 +444,7 @@ struct Tracked {
 /// in random order.
 struct Run {
     rng: Rng,
-    numbers: CallIds,
+    call_ids: CallIds,
     state: StreamState,
     calls: BTreeMap<i64, Tracked>,
     /// The unanswered requests that the node has received on this stream.
@@ -452,7 +459,7 @@ impl Run {
         state.open(seed.is_multiple_of(2));
         Self {
             rng: Rng::with_seed(seed),
-            numbers: CallIds::default(),
+            call_ids: CallIds::default(),
             state,
             calls: BTreeMap::new(),
             at_node: Vec::new(),
@@ -473,71 +480,71 @@ impl Run {
     }
 
     fn call(&mut self) {
-        let number = self.numbers.call();
+        let call_id = self.call_ids.call();
         let (channel, batch) = ReplyChannel::new(&READ, 1, DEFAULT_REPLY_LIMIT);
         let call = Call {
-            number,
+            call_id,
             channel,
             batch,
         };
-        let frame = frame(number, self.rng.usize(..300));
+        let frame = frame(call_id, self.rng.usize(..300));
         let mut ends = Vec::new();
         if self.state.has_capacity(frame.as_slice().len()) {
             _ = self.state.send(&frame, call.origin())
         } else {
             ends.push("refused")
         }
-        let key = number.get() as i64;
+        let key = call_id.get() as i64;
         self.calls.insert(key, Tracked { call, ends });
     }
 
     fn transmit(&mut self) {
-        for number in sent(&mut self.state) {
-            if number < 0 {
-                self.at_node.retain(|waits| *waits != -number);
+        for call_id in sent(&mut self.state) {
+            if call_id < 0 {
+                self.at_node.retain(|waits| *waits != -call_id);
                 continue;
             }
-            assert!(number > self.latest, "requests arrive in their order");
-            self.latest = number;
-            self.at_node.push(number);
+            assert!(call_id > self.latest, "requests arrive in their order");
+            self.latest = call_id;
+            self.at_node.push(call_id);
         }
     }
 
     fn answer(&mut self) {
         if !self.at_node.is_empty() {
             let index = self.rng.usize(..self.at_node.len());
-            let number = self.at_node.swap_remove(index);
-            reply(&mut self.state, CallNumber::call(number as u64 - 1));
+            let call_id = self.at_node.swap_remove(index);
+            reply(&mut self.state, CallId::call(call_id as u64 - 1));
         }
     }
 
     /// Picks a call that its caller still considers pending.
     fn any_open(&mut self) -> Option<i64> {
         let open = self.calls.iter().filter(|(_, it)| it.ends.is_empty());
-        let open: Vec<_> = open.map(|(number, _)| *number).collect();
+        let open: Vec<_> = open.map(|(call_id, _)| *call_id).collect();
         self.rng.choice(open)
     }
 
     fn cancel(&mut self) {
-        if let Some(number) = self.any_open()
-            && let Some(tracked) = self.calls.get_mut(&number)
-            && self.state.cancel(tracked.call.number).is_some()
+        if let Some(call_id) = self.any_open()
+            && let Some(tracked) = self.calls.get_mut(&call_id)
+            && self.state.cancel(tracked.call.call_id).is_some()
         {
             tracked.ends.push("cancelled");
         }
     }
 
     fn decide(&mut self) {
-        if let Some(number) = self.any_open()
-            && let Some(tracked) = self.calls.get_mut(&number)
+        if let Some(call_id) = self.any_open()
+            && let Some(tracked) = self.calls.get_mut(&call_id)
         {
             let was_waiting = self
                 .state
                 .waiting()
-                .any(|waiting| waiting == tracked.call.number);
+                .any(|waiting| waiting == tracked.call.call_id);
             let _ = self
                 .state
-                .detach(tracked.call.number, Deadline::none(), None);
+                .detach(tracked.call.call_id, Deadline::none(), None);
             if was_waiting {
                 tracked.ends.push("decided");
             }
@@ -560,11 +567,11 @@ impl Run {
         self.transmit();
         self.cut();
         assert_eq!(self.state.waiting().count(), 0, "seed {seed}");
-        for (number, mut tracked) in self.calls {
+        for (call_id, mut tracked) in self.calls {
             let events = tracked.call.events();
             let ends = events.len() + tracked.ends.len();
             let told = &tracked.ends;
-            assert_eq!(ends, 1, "seed {seed}, call {number}: {events:?} {told:?}");
+            assert_eq!(ends, 1, "seed {seed}, call {call_id}: {events:?} {told:?}");
         }
     }
 }
