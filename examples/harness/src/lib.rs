@@ -3,13 +3,13 @@
 //! | Used by | Modules |
 //! |---|---|
 //! | programs | `program`, [`cluster`], [`member`], `serve`, [`peer`], [`prompt`] |
-//! | tests | `workload`, `flaws`, `processes`, `keeping`, `run`, `runbook` |
+//! | tests | `workload`, `flaws`, `processes`, `durability`, `run`, `runbook` |
 
 pub mod cluster;
+#[cfg(all(feature = "testing", unix))]
+pub mod durability;
 #[cfg(feature = "testing")]
 pub mod flaws;
-#[cfg(all(feature = "testing", unix))]
-pub mod keeping;
 pub mod member;
 pub mod peer;
 #[cfg(all(feature = "testing", unix))]
@@ -35,4 +35,11 @@ pub mod disk {
 #[cfg(feature = "store")]
 pub mod store {
     pub use gorums_store::{Owner, Store, StoreError, Witness};
+}
+
+/// The released names of the items in [`durability`].
+#[cfg(all(feature = "testing", unix))]
+#[doc(hidden)]
+pub mod keeping {
+    pub use crate::durability::{DurabilityChecks as Keeper, unpack};
 }

@@ -2,7 +2,7 @@
 
 mod command_line;
 #[cfg(unix)]
-mod keeping;
+mod durability;
 #[cfg(unix)]
 mod processes;
 mod ready;

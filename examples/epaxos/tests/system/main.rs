@@ -1,9 +1,9 @@
 //! Fault-injection and command-line tests.
 
 mod command_line;
-mod hostile;
 #[cfg(unix)]
-mod keeping;
+mod durability;
+mod hostile;
 mod other_commands;
 #[cfg(unix)]
 mod processes;

@@ -3,7 +3,7 @@
 mod catch_up;
 mod command_line;
 #[cfg(unix)]
-mod keeping;
+mod durability;
 mod membership;
 mod model;
 #[cfg(unix)]

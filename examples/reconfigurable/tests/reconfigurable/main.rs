@@ -2,9 +2,9 @@
 
 mod adversary;
 mod command_line;
-mod invariants;
 #[cfg(unix)]
-mod keeping;
+mod durability;
+mod invariants;
 #[cfg(unix)]
 mod processes;
 mod registers;

@@ -3,9 +3,9 @@
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
-use harness::keeping::Keeper;
+use harness::durability::DurabilityChecks;
 
-const KEEPER: Keeper<'_> = Keeper {
+const CHECKS: DurabilityChecks<'_> = DurabilityChecks {
     binary: env!("CARGO_BIN_EXE_reconfigurable"),
     write: "write bye\n",
     read: "read\n",
@@ -20,37 +20,37 @@ fn data(name: &str) -> PathBuf {
 
 #[test]
 fn files_of_format_1_are_opened() -> Result<(), Box<dyn Error>> {
-    KEEPER.goes_on_with_format_1(&data("format-1"))
+    CHECKS.goes_on_with_format_1(&data("format-1"))
 }
 
 #[test]
 fn files_of_format_2_are_opened() -> Result<(), Box<dyn Error>> {
-    KEEPER.opens_format_2(&data("format-2"))
+    CHECKS.opens_format_2(&data("format-2"))
 }
 
 #[test]
 fn upgraded_member_accepts_members_it_never_met() -> Result<(), Box<dyn Error>> {
-    KEEPER.accepts_unknown_members(&data("format-1"))
+    CHECKS.accepts_unknown_members(&data("format-1"))
 }
 
 /// Commit ab29a1e migrated these files from format 1, and recorded meetings with nodes 4 and 5 that never happened.
 #[test]
 fn earlier_migration_is_repaired() -> Result<(), Box<dyn Error>> {
-    KEEPER.opens_format_2(&data("format-2-migrated"))?;
-    KEEPER.accepts_unknown_members(&data("format-2-migrated"))
+    CHECKS.opens_format_2(&data("format-2-migrated"))?;
+    CHECKS.accepts_unknown_members(&data("format-2-migrated"))
 }
 
 #[test]
 fn member_declared_new_is_accepted() -> Result<(), Box<dyn Error>> {
-    KEEPER.accepts_a_member_declared_new()
+    CHECKS.accepts_a_member_declared_new()
 }
 
 #[test]
 fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>> {
-    KEEPER.survives_a_kill_while_it_begins()
+    CHECKS.survives_a_kill_while_it_begins()
 }
 
 #[test]
 fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
-    KEEPER.notices_lost_state("`change +NEW -OLD`")
+    CHECKS.notices_lost_state("`change +NEW -OLD`")
 }

@@ -3,12 +3,12 @@
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
-use harness::keeping::Keeper;
+use harness::durability::DurabilityChecks;
 
-const KEEPER: Keeper<'_> = Keeper {
-    binary: env!("CARGO_BIN_EXE_abd"),
-    write: "write greeting bye\n",
-    read: "read greeting\n",
+const CHECKS: DurabilityChecks<'_> = DurabilityChecks {
+    binary: env!("CARGO_BIN_EXE_epaxos"),
+    write: "put greeting bye\n",
+    read: "get greeting\n",
 };
 
 /// Returns a directory of stored files. Commit 1741eba wrote those of format 1, and ab29a1e those of format 2.
@@ -20,40 +20,30 @@ fn data(name: &str) -> PathBuf {
 
 #[test]
 fn files_of_format_1_are_opened() -> Result<(), Box<dyn Error>> {
-    KEEPER.goes_on_with_format_1(&data("format-1"))
+    CHECKS.goes_on_with_format_1(&data("format-1"))
 }
 
 #[test]
 fn files_of_format_2_are_opened() -> Result<(), Box<dyn Error>> {
-    KEEPER.opens_format_2(&data("format-2"))
+    CHECKS.opens_format_2(&data("format-2"))
 }
 
 #[test]
 fn upgraded_member_accepts_members_it_never_met() -> Result<(), Box<dyn Error>> {
-    KEEPER.accepts_unknown_members(&data("format-1"))
+    CHECKS.accepts_unknown_members(&data("format-1"))
 }
 
 #[test]
 fn member_declared_new_is_accepted() -> Result<(), Box<dyn Error>> {
-    KEEPER.accepts_a_member_declared_new()
-}
-
-#[test]
-fn rejected_start_does_not_lock_out_the_latest_file() -> Result<(), Box<dyn Error>> {
-    KEEPER.forgets_a_rejected_start()
-}
-
-#[test]
-fn io_error_is_not_reported_as_damage() -> Result<(), Box<dyn Error>> {
-    KEEPER.reports_io_errors(&data("format-2"))
+    CHECKS.accepts_a_member_declared_new()
 }
 
 #[test]
 fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>> {
-    KEEPER.survives_a_kill_while_it_begins()
+    CHECKS.survives_a_kill_while_it_begins()
 }
 
 #[test]
 fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
-    KEEPER.notices_lost_state("with the full --peers list")
+    CHECKS.notices_lost_state("start a new cluster")
 }

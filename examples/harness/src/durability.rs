@@ -21,7 +21,7 @@ const LOST: &str = "3.redb is not the latest state of member 3";
 
 /// A program under test, and the client commands that exercise its state.
 #[derive(Clone, Copy, Debug)]
-pub struct Keeper<'a> {
+pub struct DurabilityChecks<'a> {
     /// The path of the executable.
     pub binary: &'a str,
     /// A command that writes a value other than "hello again".
@@ -32,7 +32,7 @@ pub struct Keeper<'a> {
 
 type Outcome = Result<(), Box<dyn Error>>;
 
-impl Keeper<'_> {
+impl DurabilityChecks<'_> {
     /// Checks that three members resume from the format 1 files in `packed`, and detect lost state afterwards. In those
     /// files, `read` must find "hello again".
     ///

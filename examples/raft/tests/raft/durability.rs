@@ -3,12 +3,12 @@
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
-use harness::keeping::{self, Keeper};
+use harness::durability::{self, DurabilityChecks};
 use harness::peer;
 use harness::processes::Processes;
 use harness::run::run;
 
-const KEEPER: Keeper<'_> = Keeper {
+const CHECKS: DurabilityChecks<'_> = DurabilityChecks {
     binary: env!("CARGO_BIN_EXE_raft"),
     write: "put greeting bye\n",
     read: "get greeting\n",
@@ -23,65 +23,65 @@ fn data(name: &str) -> PathBuf {
 
 #[test]
 fn files_of_format_1_are_opened() -> Result<(), Box<dyn Error>> {
-    KEEPER.goes_on_with_format_1(&data("format-1"))
+    CHECKS.goes_on_with_format_1(&data("format-1"))
 }
 
 #[test]
 fn a_file_of_format_1_with_a_snapshot_is_opened() -> Result<(), Box<dyn Error>> {
-    KEEPER.goes_on_with_format_1(&data("format-1-with-snapshot"))
+    CHECKS.goes_on_with_format_1(&data("format-1-with-snapshot"))
 }
 
 /// A member that joined later lists itself in `--peers`, but the founders do not list it.
 #[test]
 fn format_1_members_connect_despite_different_peer_lists() -> Result<(), Box<dyn Error>> {
-    let dir = keeping::unpack(&data("format-1"))?;
-    let mut four = Processes::on_sockets(KEEPER.binary, dir.path(), 4);
+    let dir = durability::unpack(&data("format-1"))?;
+    let mut four = Processes::on_sockets(CHECKS.binary, dir.path(), 4);
     let mut three = four.first(3);
     three.restart(1)?;
     four.restart(2)?;
-    KEEPER.client(dir.path(), &three, KEEPER.read, "hello again")
+    CHECKS.client(dir.path(), &three, CHECKS.read, "hello again")
 }
 
 #[test]
 fn files_of_format_2_are_opened() -> Result<(), Box<dyn Error>> {
-    KEEPER.opens_format_2(&data("format-2"))
+    CHECKS.opens_format_2(&data("format-2"))
 }
 
 #[test]
 fn files_of_format_2_with_a_snapshot_are_opened() -> Result<(), Box<dyn Error>> {
-    KEEPER.opens_format_2(&data("format-2-with-snapshot"))
+    CHECKS.opens_format_2(&data("format-2-with-snapshot"))
 }
 
 #[test]
 fn upgraded_member_accepts_members_it_never_met() -> Result<(), Box<dyn Error>> {
-    KEEPER.accepts_unknown_members(&data("format-1"))
+    CHECKS.accepts_unknown_members(&data("format-1"))
 }
 
 #[test]
 fn member_declared_new_is_accepted() -> Result<(), Box<dyn Error>> {
-    KEEPER.accepts_a_member_declared_new()
+    CHECKS.accepts_a_member_declared_new()
 }
 
 #[test]
 fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>> {
-    KEEPER.survives_a_kill_while_it_begins()
+    CHECKS.survives_a_kill_while_it_begins()
 }
 
 #[test]
 fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
-    KEEPER.notices_lost_state("with a new id and --join")
+    CHECKS.notices_lost_state("with a new id and --join")
 }
 
 /// Members 3 to 5 are started as if the system had begun with five members, then 1 and 2 as before.
 #[test]
 fn initial_members_are_unaffected_by_later_peer_lists() -> Result<(), Box<dyn Error>> {
     let dir = tempfile::tempdir()?;
-    let mut five = Processes::new(KEEPER.binary, dir.path(), 5)?;
+    let mut five = Processes::new(CHECKS.binary, dir.path(), 5)?;
     let mut three = five.first(3);
     let client = |members: &Processes, script| {
         let peers = peer::argument(members.peers());
         run(
-            KEEPER.binary,
+            CHECKS.binary,
             &["client", "--peers", &peers, "--timeout", "4000"],
             script,
         )
