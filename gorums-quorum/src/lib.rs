@@ -1,4 +1,23 @@
 #![doc = include_str!("../README.md")]
+//!
+//! # Where to start
+//!
+//! | system | constructor |
+//! |---|---|
+//! | majority, all, any, k of n | [`Quorums::majority`], [`Quorums::all`], [`Quorums::any`], [`Quorums::at_least`] |
+//! | votes or stake | [`Quorums::weights`] with a [`Share`] |
+//! | grid, any shape | [`Quorums::row`] and its [`Quorums::dual`] |
+//! | hierarchy | [`Quorums::hierarchical`] |
+//! | joint consensus | [`Quorums::and`] |
+//! | failure domains | [`Quorums::spread`] |
+//! | Byzantine nodes | [`Quorums::dissemination`], [`Quorums::masking`], [`Quorums::one_correct`], [`Quorums::most_correct`] |
+//! | fast paths | [`Quorums::fast`], [`Quorums::epaxos`] |
+//! | any expression | [`Quorums::choose`], `&`, `\|`, `str::parse` |
+//! | intersecting read and write quorums | [`ReadWrite`], [`check_common`] |
+//! | a custom rule | [`QuorumSystem`] |
+//!
+//! Three types track replies as they arrive: [`Votes`] counts yes and no votes, [`Matching`] counts matching replies, and
+//! [`Acknowledged`] computes the commit index of a replicated log.
 
 mod acknowledged;
 mod display;
