@@ -64,7 +64,7 @@
 //!
 //! No feature is on by default.
 //!
-//! * `tls-ring`, `tls-aws-lc`: TLS for managers and servers, with that crypto provider. If both are on, ring is used.
+//! * `tls-ring`, `tls-aws-lc`: TLS for managers and servers, with that crypto provider. If both are on, ring is used. Only aws-lc supports post-quantum key exchange.
 //! * `tls-native-roots`, `tls-webpki-roots`: the platform's or Mozilla's root certificates, for
 //!   `CredentialsBuilder::public_authorities`.
 //! * `gzip`, `zstd`: compression of requests and replies.

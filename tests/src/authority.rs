@@ -22,6 +22,7 @@ impl Authority {
     /// Creates a CA with the given name.
     pub fn named(name: &str) -> Self {
         // tonic's servers use the default provider, which is ambiguous when two are compiled in.
+        #[allow(deprecated, reason = "the tests need no post-quantum key exchange")]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, name);

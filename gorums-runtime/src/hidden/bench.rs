@@ -4,8 +4,8 @@ use bytes::Bytes;
 use prost::Message;
 use tonic::Status;
 
-use crate::rpc::MethodDescriptor;
-use crate::wire::{GrpcFrame, MessageHeader, MethodName, PREFIX_BYTES, StreamMessage};
+use crate::rpc::{MethodDescriptor, PREFIX_BYTES};
+use crate::wire::{GrpcFrame, MessageHeader, MethodName, StreamMessage};
 
 /// Encodes a request as a node stream message.
 ///

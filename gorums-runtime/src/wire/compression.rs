@@ -14,8 +14,8 @@ use tonic::codec::CompressionEncoding;
 
 use super::fields::{field, key};
 use super::headers::ACCEPT_ENCODING;
-use super::prefix::{PREFIX_BYTES, decode_prefix, encode_prefix};
 use super::send_buffer::padded;
+use crate::rpc::{PREFIX_BYTES, decode_prefix, encode_prefix};
 
 /// Smaller payloads are not worth compressing.
 const MIN_PAYLOAD_BYTES: usize = 1024;

@@ -23,8 +23,7 @@ use tonic::{Code, Status};
 
 use super::fields::{field, key};
 use super::headers::{ACCEPT_ENCODING, CREDIT, EXTENSIONS, FLUSH_NAME, KEEP_ALIVE, PROXIED};
-use super::prefix::{PREFIX_BYTES, decode_prefix, encode_prefix};
-use crate::rpc::{refuse_calls, status};
+use crate::rpc::{PREFIX_BYTES, decode_prefix, encode_prefix, refuse_calls, status};
 
 /// The gRPC service of legacy streams.
 pub(crate) const SERVICE: &str = "ordering.Gorums";

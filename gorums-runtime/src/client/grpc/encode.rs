@@ -10,8 +10,8 @@ use tonic::Status;
 use tonic::codec::CompressionEncoding;
 
 use crate::client::options::ManagerOptions;
-use crate::rpc::MethodDescriptor;
-use crate::wire::{Algorithm, PREFIX_BYTES, encode_prefix};
+use crate::rpc::{MethodDescriptor, PREFIX_BYTES, encode_prefix};
+use crate::wire::Algorithm;
 
 /// Encodes a message with its prefix. Compresses it if `options` ask for that and it gets smaller.
 pub(super) fn frame(

@@ -18,8 +18,7 @@ use tonic::{Code, Request, Status, Streaming};
 
 use super::headers::{ENCODING, RequestHead};
 use crate::net::channel::sanitize_response;
-use crate::rpc::{AnyMessage, MessageSize, status};
-use crate::wire::{PREFIX_BYTES, decode_prefix};
+use crate::rpc::{AnyMessage, MessageSize, PREFIX_BYTES, decode_prefix, status};
 
 /// The gRPC status. It is in the headers only in a trailers-only response.
 const STATUS: &str = "grpc-status";

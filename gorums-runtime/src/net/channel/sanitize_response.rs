@@ -11,7 +11,7 @@ use tokio::task::coop::cooperative;
 use tonic::Status;
 use tonic::body::Body;
 
-use crate::rpc::{Deadline, status};
+use crate::rpc::{Deadline, MessageTracker, status};
 
 /// The limit on a response's headers, and on its trailers. tonic 0.14 merges the two, and `HeaderMap` panics on
 /// overflow.
@@ -35,6 +35,7 @@ pub(crate) fn sanitize_response<K: Send + Unpin + 'static>(
         Body::new(SanitizedBody {
             body,
             deadline,
+            messages: MessageTracker::default(),
             _guard: guard,
         })
     });
@@ -58,6 +59,7 @@ fn sanitize_headers(headers: &mut HeaderMap) {
 struct SanitizedBody<K> {
     body: Body,
     deadline: Deadline,
+    messages: MessageTracker,
     _guard: K,
 }
 
@@ -75,8 +77,16 @@ impl<K: Unpin> http_body::Body for SanitizedBody<K> {
         let frame = ready!(pin!(next).poll(cx));
         Poll::Ready(frame.map(|frame| {
             let mut frame = frame.map_err(|error| status::normalise(error, self.deadline))?;
-            if let Some(trailers) = frame.trailers_mut() {
+            if let Some(data) = frame.data_ref() {
+                self.messages.advance(data);
+            } else if let Some(trailers) = frame.trailers_mut() {
                 sanitize_headers(trailers);
+                // tonic 0.14.11 would report the truncated message, and discard the reason for it.
+                if self.messages.is_inside_message()
+                    && let Some(status) = status::failure(trailers)
+                {
+                    return Err(status);
+                }
             }
             Ok(frame)
         }))
@@ -93,9 +103,61 @@ impl<K: Unpin> http_body::Body for SanitizedBody<K> {
 
 #[cfg(test)]
 mod tests {
-    use http::HeaderValue;
+    use std::collections::VecDeque;
+
+    use http::{HeaderValue, StatusCode};
+    use tonic::{Code, Streaming};
 
     use super::*;
+    use crate::rpc::{AnyCodec, MessageSize};
+
+    struct Frames(VecDeque<Frame<Bytes>>);
+
+    impl http_body::Body for Frames {
+        type Data = Bytes;
+        type Error = Status;
+
+        fn poll_frame(
+            mut self: Pin<&mut Self>,
+            _: &mut Context<'_>,
+        ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+            Poll::Ready(self.0.pop_front().map(Ok))
+        }
+    }
+
+    /// Returns the number of messages that tonic reads from a response, and the code that ends it.
+    async fn read(data: &[u8], frame_bytes: usize, code: Code) -> (usize, Code) {
+        let frames = data.chunks(frame_bytes).map(Bytes::copy_from_slice);
+        let mut trailers = HeaderMap::new();
+        trailers.insert(Status::GRPC_STATUS, HeaderValue::from(code as i32));
+        let frames = frames.map(Frame::data).chain([Frame::trailers(trailers)]);
+        let response = http::Response::new(Body::new(Frames(frames.collect())));
+        let body = sanitize_response(response, Deadline::none(), ()).into_body();
+        let codec = AnyCodec::for_replies(MessageSize::default());
+        let mut replies = Streaming::new_response(codec, body, StatusCode::OK, None, None);
+        let mut count = 0;
+        loop {
+            match replies.message().await {
+                Ok(Some(_)) => count += 1,
+                Ok(None) => return (count, Code::Ok),
+                Err(status) => return (count, status.code()),
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn failure_is_reported_wherever_it_cuts_the_replies() {
+        let (data, ends) = (b"\0\0\0\0\x03abc\0\0\0\0\0\0\0\0\0\x02de", [8, 13, 20]);
+        for len in 0..=data.len() {
+            let complete = ends.iter().filter(|end| **end <= len).count();
+            for frame_bytes in 1..=data.len() {
+                let result = read(&data[..len], frame_bytes, Code::ResourceExhausted).await;
+                assert_eq!(result, (complete, Code::ResourceExhausted), "{len} bytes");
+            }
+        }
+        assert_eq!(read(data, 3, Code::Ok).await, (3, Code::Ok));
+        assert_eq!(read(&data[..19], 3, Code::Ok).await, (2, Code::Internal));
+    }
 
     #[test]
     fn only_invalid_details_are_removed() {

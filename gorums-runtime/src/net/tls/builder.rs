@@ -361,6 +361,10 @@ fn provider() -> Arc<CryptoProvider> {
     installed.unwrap_or_else(|| Arc::new(default_provider()))
 }
 
+#[allow(
+    deprecated,
+    reason = "`tls-ring` asks for ring, although it has no post-quantum key exchange"
+)]
 fn default_provider() -> CryptoProvider {
     #[cfg(not(feature = "tls-ring"))]
     use rustls::crypto::aws_lc_rs::default_provider;

@@ -139,7 +139,7 @@ impl StreamLimits {
     /// ends the node stream or plain gRPC call with `ResourceExhausted`. It checks four times per `timeout`, so this
     /// may take a quarter longer. Zero selects the default.
     ///
-    /// If this cuts off a streamed plain gRPC reply, a client with tonic 0.14.11 reports `Internal` instead.
+    /// If this cuts off a plain gRPC reply, other clients than this crate's may report `Internal` instead.
     ///
     /// Progress is measured by the client's HTTP/2 flow-control window. A [`Server`](crate::Server) also closes a
     /// connection whose socket accepts no data for `timeout`.

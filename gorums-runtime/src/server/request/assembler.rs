@@ -16,9 +16,8 @@ use tonic::codec::CompressionEncoding;
 use tonic::{Status, Streaming};
 
 use super::memory::{Admission, CallMemory};
-use crate::rpc::{AnyCodec, MessageSize};
+use crate::rpc::{AnyCodec, MessageSize, PREFIX_BYTES, decode_prefix};
 use crate::server::limits::PolledFrame;
-use crate::wire::{PREFIX_BYTES, decode_prefix};
 
 const EMPTY_MESSAGE: &[u8] = &[0; PREFIX_BYTES];
 

@@ -153,7 +153,7 @@ impl http_body::Body for MonitoredBody {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::PREFIX_BYTES;
+    use crate::rpc::PREFIX_BYTES;
 
     #[test]
     fn only_a_whole_chunk_of_sent_bytes_counts_as_progress() {
